@@ -34,8 +34,15 @@ PYTHON ?= python3
 PY_TESTS = $(if $(shell command -v $(PYTHON)),$(wildcard python/test_*.py python/*_test.py))
 JAVA_TESTS = $(if $(shell command -v mvn),$(wildcard java/src/test))
 
+# How many tests of a package run at once. Those that say t.Parallel() wait for elections and time-outs, and compute little.
+AT_ONCE := 4
+# Packages whose tests hold elections or measure time. Elections time out where packages starve each other.
+TIMED := %/broker %/controller %/dump %/faults %/node %/rafttransport %/server %/shard %/shardlog %/toxiproxy %/transaction
+# How the race detector gets those one after the other.
+IN_TURN ?= -p 1
+
 FUZZTIME ?= 10s
-COMPAT_TIMEOUT ?= 40m
+COMPAT_TIMEOUT ?= 60m
 
 say = @printf '==> %s\n'
 
@@ -60,16 +67,31 @@ image: go ## the broker's and toxiproxy's Docker images, from binaries compiled 
 .PHONY: test
 test: go ## unit tests: Go, and Python's and Java's where there are any
 	$(say) 'go test'
-	@go test $(PACKAGES)
+	@go test -parallel $(AT_ONCE) $(PACKAGES)
 	@if [ -n "$(PY_TESTS)" ]; then echo '==> python unittest'; cd python && $(PYTHON) -m unittest discover -q -p '*test*.py'; fi
 	@if [ -n "$(JAVA_TESTS)" ]; then echo '==> mvn test'; mvn -q -B -f java/pom.xml test; fi
 
 .PHONY: race
 race: go ## Go's unit tests under the race detector
 	@[ -n "$(CC_FOUND)" ] || { echo 'error: the race detector needs a C compiler (Debian, Ubuntu: apt-get install gcc libc6-dev)' >&2; exit 1; }
-	$(say) 'go test -race, one package after the other: elections time out where they starve each other'
-	@CGO_ENABLED=1 go build -race $(PACKAGES)
-	@CGO_ENABLED=1 go test -race -p 1 $(PACKAGES)
+	$(say) 'go test -race: packages with elections one after the other, and beside them those that only compute'
+	@$(MAKE) race-compiled
+	@$(MAKE) -j2 race-timed race-others
+
+race race-compiled race-timed race-others: export CGO_ENABLED := 1
+
+# Compiles everything with all processors, and links nothing.
+.PHONY: race-compiled
+race-compiled: go
+	@go list -race -test -deps -export $(PACKAGES) >/dev/null
+
+# What a single goroutine simulates is played in full by `make test`; -short leaves most of it out. `make lint` vets.
+RACE := go test -race -short -vet=off -parallel $(AT_ONCE)
+.PHONY: race-timed race-others
+race-timed:
+	@$(RACE) $(IN_TURN) $(filter $(TIMED),$(PACKAGES))
+race-others:
+	@nice $(RACE) -p 1 $(filter-out $(TIMED),$(PACKAGES))
 
 .PHONY: fuzz
 fuzz: go ## every Fuzz function for FUZZTIME (10s)
@@ -138,6 +160,12 @@ small: old-broker ## nodes that may use 128 MB each live, whatever clients ask f
 	@$(BUILD) -o .build/small ./compat/small
 	@exec .build/small -load '$(LOAD)' $(if $(LOAD),,$(shell [ ! -e .build/lockstep-old ] || echo -older lockstep:old))
 
+.PHONY: applications
+applications: build ## exactly-once applications while nodes are killed: APP= (regexp: streams, connect) ROUNDS= (of faults) SEED=
+	$(say) 'running applications'
+	@$(BUILD) -o .build/applications ./compat/applications
+	@exec .build/applications -app '$(APP)' $(if $(ROUNDS),-rounds '$(ROUNDS)') $(if $(SEED),-seed '$(SEED)')
+
 .PHONY: planted
 planted: go
 	$(say) 'building the broker with planted bugs'
@@ -158,7 +186,7 @@ drivers: go
 	@python/setup.sh
 	@java/setup.sh
 	@java/setup.sh kafka-3 || echo '    java-3 is left out'
-	@if [ "$(TARGET)" = kafka ]; then java/setup.sh kafka-server; fi
+	@if [ "$(TARGET)" = kafka ]; then java/setup.sh kafka-classes; fi
 
 DIR ?= compat/out/latest
 .PHONY: recheck
@@ -204,7 +232,7 @@ package: go ## a tar archive and a Debian package with a service, in dist/: ARCH
 
 .PHONY: clean
 clean: ## remove what was built, and the data of `make cluster`; downloads, volumes and compat/out stay
-	rm -rf bin dist .build java/target java/kafka-3/target java/kafka-server/target
+	rm -rf bin dist .build java/target java/kafka-3/target java/kafka-server/target java/applications/*/target
 
 .PHONY: go
 go:

@@ -51,6 +51,9 @@ func certificatesCommand(args []string, out io.Writer, now time.Time) error {
 		name := names
 		if !*clients {
 			name, _, _ = strings.Cut(names, ",")
+			if err := checkHosts(names); err != nil {
+				return fmt.Errorf("certificates: %w", err)
+			}
 		}
 		files[i] = filepath.Join(*dir, name+".pem")
 		if name == "" || strings.ContainsAny(name, `/\`) || name+".pem" == authority.CertFile {
@@ -78,6 +81,16 @@ func certificatesCommand(args []string, out io.Writer, now time.Time) error {
 			return fmt.Errorf("certificates: %w", err)
 		}
 		fmt.Fprintf(out, "%s: until %s\n", file, until.Format(time.DateOnly))
+	}
+	return nil
+}
+
+// checkHosts returns what is wrong with the names of one node, with commas between.
+func checkHosts(names string) error {
+	for name := range strings.SplitSeq(names, ",") {
+		if err := authority.CheckHost(name); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -20,7 +20,10 @@ func TestCertificatesCommand(t *testing.T) {
 	for _, test := range []struct{ args, says, fails string }{
 		{"", "", "name the hosts"},
 		{"host1 --days 0", "", "--days=0: use 1 or more"},
-		{"../host1", "", `"../host1" cannot be the name of a certificate's file`},
+		{"--clients ../alice", "", `"../alice" cannot be the name of a certificate's file`},
+		{"host1 host2:9093", "", `"host2:9093" is no host`},
+		{"../host1", "", `"../host1" is no host`},
+		{"host1,", "", `"" is no host`},
 		{"ca", "", `"ca" cannot be the name`},
 		{"host1,127.0.0.1 host2 --days 30", "ca.pem: a new CA; keep ca.key away from the nodes", ""},
 		{"host1", "", "host1.pem is there: --renew writes a new one in its place"},

@@ -94,4 +94,4 @@ func quoted(s string) string {
 }
 
 // codeWords are the words of a text that are typed: flags, addresses, settings of Kafka.
-var codeWords = regexp.MustCompile(`--[a-z][a-z-]*|/?\w[\w,]*[.:=@/]+[\w:/][\w.,:=@/-]*[\w/]`)
+var codeWords = regexp.MustCompile(`--[a-z][a-z-]*|/?\w[\w,]*[.:=@/]+[\w:/][\w.,;:=@/-]*[\w/]`)

@@ -8,7 +8,8 @@ import (
 )
 
 // habits returns a line for each variable that users of Apache Kafka set by habit, and that does
-// nothing here: what is to be set instead. Where that is set too, there is nothing to say.
+// nothing here. The line says what is to be set instead. Where that is set too, there is nothing to
+// say.
 func habits(environ []string) (lines []string) {
 	given := map[string]bool{}
 	for _, entry := range environ {

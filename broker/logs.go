@@ -9,7 +9,7 @@ import (
 )
 
 // components are what has a logger of its own.
-var components = []string{"api", "controller", "group", "node", "server", "shard", "transport"}
+var components = []string{"api", "certs", "controller", "group", "node", "server", "shard", "transaction", "transport"}
 
 // logs gives each component a logger of its own level.
 type logs struct {

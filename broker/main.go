@@ -95,6 +95,9 @@ func run(ctx context.Context, cfg *config.Config, environ []string) error {
 	if strangers := strangers(environ, habits); len(strangers) > 0 {
 		logs.component("node").Warn("there are no such settings, so these variables do nothing (see --help)", "variables", strangers)
 	}
+	for _, doubt := range cfg.Doubts() {
+		logs.component("node").Warn(doubt)
+	}
 	if len(habits) > 0 {
 		logs.component("node").Warn("Apache Kafka's variables do nothing here", "instead", habits)
 	}
@@ -139,6 +142,9 @@ func health(ctx context.Context, cfg *config.Config) error {
 		return fmt.Errorf("ask %s: %w", addr, err)
 	}
 	resp, err := client.Do(req)
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return fmt.Errorf("the node on %s does not speak https: use --http-addr %s", addr, addr)
+	}
 	if err != nil {
 		return fmt.Errorf("no node answers on %s (start one, or give the --http-addr that it has): %w", addr, err)
 	}
@@ -146,6 +152,9 @@ func health(ctx context.Context, cfg *config.Config) error {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1024))
 	if err != nil {
 		return fmt.Errorf("read the answer of %s: %w", addr, err)
+	}
+	if !secured && strings.Contains(string(body), "HTTP request to an HTTPS server") { // net/http's words
+		return fmt.Errorf("the node on %s speaks https: use --http-addr https://%s", addr, addr)
 	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("not ready: %s", strings.TrimSpace(string(body)))

@@ -8,7 +8,9 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,13 +45,13 @@ func TestEachSetting(t *testing.T) {
 		"advertised-local-listeners": "all:1", "listener-security-protocol-map": "X:PLAINTEXT", "ssl-keystore-location": "n.pem, n.key", "ssl-truststore-location": "ca.pem", "ssl-client-auth": "required", "ssl-principal-mapping-rules": "RULE:^CN=(.*?),.*$/$1/,DEFAULT", "sasl-enabled-mechanisms": "plain, SCRAM-SHA-256", "connections-max-reauth-ms": "19", "sasl-oauthbearer-jwks-endpoint-url": "file:k", "sasl-oauthbearer-expected-issuer": "i", "sasl-oauthbearer-expected-audience": "a", "first-user-file": "f", "max-connections-per-ip": "20", "authorizer": "log", "super-users": "User:a;User:b", "allow-everyone-if-no-acl-found": "true", "raft-addr": "ra:1", "http-addr": "ha:1", "pprof": "true", "peers": "1@h:1,2@h:2", "peer-tls": "allow", "peer-names": "2=host2", "relay": "false", "shards": "9", "fsync": "os",
 		"fetch-from-followers": "false", "read-consistency": "linearizable, local=committed,normal=linearizable", "cut-off-empty": "true", "lease": "7s", "replica-lag-max": "8s",
 		"replica-lag-max-entries": "9", "default-partitions": "10", "auto-create-topics": "false", "max-message-bytes": "2000",
-		"max-request-bytes": "3000", "request-memory": "18", "segment-bytes": "70000", "disk-reserve": "17", "retention-ms": "11", "retention-bytes": "12", "retention-check": "13s", "offsets-retention": "14h", "compaction-memory": "2000000", "level-delay": "15m", "level-max": "16", "log": "debug",
+		"max-request-bytes": "3000", "request-memory": "18", "segment-bytes": "70000", "disk-reserve": "17", "retention-ms": "11", "retention-bytes": "12", "retention-check": "13s", "offsets-retention": "14h", "transactional-id-expiration": "21h", "producer-id-expiration": "22h", "compaction-memory": "2000000", "damage-check": "22", "level-delay": "15m", "level-max": "16", "log": "debug",
 	}
 	want := &config.Config{
 		NodeID: 2, DataDir: "d", Rack: "r", Listen: "l:1", Advertised: "al:1", LocalListen: "ll:1", AdvertisedLocal: "all:1", Protocols: "X:PLAINTEXT", Keystore: []string{"n.pem", "n.key"}, Truststore: []string{"ca.pem"}, ClientAuth: "required", PrincipalRules: "RULE:^CN=(.*?),.*$/$1/,DEFAULT", Mechanisms: []string{"PLAIN", "SCRAM-SHA-256"}, MaxReauthMS: 19, TokenKeys: "file:k", TokenIssuer: "i", TokenAudience: "a", FirstUserFile: "f", MaxConnectionsPerIP: 20, Authorizer: "log", SuperUsers: []string{"User:a", "User:b"}, AllowEveryone: true, RaftListen: "ra:1",
 		HTTPListen: "ha:1", Pprof: true, Peers: map[int32]string{1: "h:1", 2: "h:2"}, PeerTLS: "allow", PeerNames: map[int32]string{2: "host2"}, Shards: 9, ReadConsistency: "linearizable", ListenerConsistency: map[string]string{"local": "committed", "normal": "linearizable"}, CutOffEmpty: true,
 		Lease: 7 * time.Second, LagMaxTime: 8 * time.Second, LagMaxEntries: 9, DefaultPartitions: 10, MaxMessageBytes: 2000, MaxRequestBytes: 3000, RequestMemory: 18,
-		SegmentBytes: 70000, DiskReserve: 17, RetentionMS: 11, RetentionBytes: 12, RetentionCheck: 13 * time.Second, CompactionMemory: 2_000_000, OffsetsRetention: 14 * time.Hour, LevelDelay: 15 * time.Minute, LevelMax: 16, Log: "debug",
+		SegmentBytes: 70000, DiskReserve: 17, RetentionMS: 11, RetentionBytes: 12, RetentionCheck: 13 * time.Second, CompactionMemory: 2_000_000, DamageCheck: 22, OffsetsRetention: 14 * time.Hour, TransactionalIDExpiration: 21 * time.Hour, ProducerIDExpiration: 22 * time.Hour, LevelDelay: 15 * time.Minute, LevelMax: 16, Log: "debug",
 	}
 	for s := range config.Settings() {
 		if values[s.Flag] == "" {
@@ -209,6 +211,16 @@ func TestLogs(t *testing.T) {
 	if !strings.Contains(out.String(), "component=shard") {
 		t.Errorf("logged: %s", out.String())
 	}
+	node, err := os.ReadFile("internal/node/node.go")
+	used := regexp.MustCompile(`logs\("(\w+)"\)`).FindAllStringSubmatch(string(node), -1)
+	if err != nil || len(used) == 0 {
+		t.Fatalf("%d components, %v", len(used), err)
+	}
+	for _, name := range used {
+		if _, err := newLogs(&out, name[1]+"=debug"); err != nil {
+			t.Errorf("a component cannot be named: %v", err)
+		}
+	}
 	for _, spec := range []string{"", "loud", "shard=", "shard=loud", "info,,", "info,raft=debug"} {
 		if _, err := newLogs(&out, spec); err == nil || !strings.Contains(err.Error(), "--log") {
 			t.Errorf("%q: %v", spec, err)
@@ -237,6 +249,15 @@ func TestHealthCommand(t *testing.T) {
 	status = http.StatusServiceUnavailable
 	if err := command(context.Background(), []string{"--http-addr", addr, "health"}); err == nil || !strings.Contains(err.Error(), "shard 3 has no leader") {
 		t.Errorf("not ready: %v", err)
+	}
+	secured := httptest.NewTLSServer(s.Config.Handler)
+	defer secured.Close()
+	to := secured.Listener.Addr().String()
+	if err := command(context.Background(), []string{"health", "--http-addr", to}); err == nil || !strings.Contains(err.Error(), "speaks https: use --http-addr https://"+to) {
+		t.Errorf("https, and not asked so: %v", err)
+	}
+	if err := command(context.Background(), []string{"health", "--http-addr", "https://" + addr}); err == nil || !strings.Contains(err.Error(), "does not speak https: use --http-addr "+addr) {
+		t.Errorf("asked by https in vain: %v", err)
 	}
 	s.Close()
 	if err := command(context.Background(), []string{"--http-addr", addr, "health"}); err == nil || !strings.Contains(err.Error(), addr+" (start one, or give the --http-addr") {

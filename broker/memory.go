@@ -10,10 +10,9 @@ import (
 )
 
 const (
-	// gcPercent is how much garbage may lie beside what is in use before it is
-	// collected. There is little of it, since the memory of batches is used again
-	// (package reuse): a quarter of Go's own value has it collected a few times a second
-	// under full load. GOGC says otherwise.
+	// gcPercent is how much garbage may lie beside what is in use before it is collected. There is
+	// little of it, since the memory of batches is used again (package reuse). Under full load, a
+	// quarter of Go's own value has it collected a few times a second. GOGC says otherwise.
 	gcPercent = 25
 	// smallHeap is what Go keeps the heap within, in bytes, while less than two thirds of
 	// it are in use. A limit also has it give back at once what a burst has taken,

@@ -1,11 +1,13 @@
 package compat
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 
@@ -16,8 +18,9 @@ import (
 	"lockstep/compat/internal/scenarios"
 )
 
-// Most cells wait for most of their time: for an election, for a client to give up a connection. So scenarios run on several
-// clusters side by side, and those that measure the machine on the first one at the end, when nothing else runs.
+// Most cells wait for most of their time: for an election, for a client to give up a connection. So
+// scenarios run on several clusters side by side. Those that measure the machine run on the first
+// one at the end, when nothing else runs.
 
 // nodesOf is where a cluster's logs lie in the run's directory.
 func nodesOf(i int) string { return fmt.Sprintf("cluster-%d", i+1) }
@@ -67,9 +70,13 @@ func (s *settings) chosen() (shared, alone []*scenario.Scenario) {
 	return shared, alone
 }
 
-// runAll runs the scenarios: each cluster takes the next one that none has taken.
+// runAll runs the scenarios: each cluster takes the next one that none has taken. With several clusters those that may take longest
+// come first, or one would still run when all others are done.
 func runAll(ctx context.Context, t *testing.T, suites []*scenario.Suite, s settings) {
 	shared, alone := s.chosen()
+	if len(suites) > 1 {
+		slices.SortStableFunc(shared, func(a, b *scenario.Scenario) int { return cmp.Compare(b.Limit, a.Limit) })
+	}
 	next := make(chan *scenario.Scenario, len(shared))
 	for _, sc := range shared {
 		next <- sc
@@ -89,15 +96,26 @@ func runAll(ctx context.Context, t *testing.T, suites []*scenario.Suite, s setti
 			t.Errorf("clean up a cluster: %v", err)
 		}
 	}
+	last := suites[0]
+	late := last.Later
+	last.Later = nil // nothing runs beside it any more
 	for _, sc := range alone {
-		runOne(ctx, t, suites[0], sc, s)
+		runOne(ctx, t, last, sc, s)
+	}
+	if late == nil || s.over(last.Results) {
+		return
+	}
+	for _, r := range last.RunLater(ctx, late) {
+		t.Run(r.Scenario+" again/"+r.Client, func(t *testing.T) { tell(t, r) })
 	}
 }
 
+// over tells whether nothing more is to be run, since a cell has failed.
+func (s *settings) over(so *report.Results) bool { return s.failFast && so.Count(report.Fail) > 0 }
+
 // runOne runs a scenario with its clients, as subtests named scenario/client.
 func runOne(ctx context.Context, t *testing.T, suite *scenario.Suite, sc *scenario.Scenario, s settings) {
-	over := func() bool { return s.failFast && suite.Results.Count(report.Fail) > 0 }
-	if over() {
+	if s.over(suite.Results) {
 		return
 	}
 	kinds := s.kinds(sc)
@@ -109,10 +127,14 @@ func runOne(ctx context.Context, t *testing.T, suite *scenario.Suite, sc *scenar
 			return
 		}
 		for _, k := range kinds {
-			if over() {
+			if s.over(suite.Results) {
 				return
 			}
-			t.Run(k.Name, func(t *testing.T) { tell(t, suite.Run(ctx, sc, []clients.Kind{k})[0]) })
+			t.Run(k.Name, func(t *testing.T) {
+				for _, r := range suite.Run(ctx, sc, []clients.Kind{k}) { // none when it is tried again later
+					tell(t, r)
+				}
+			})
 		}
 	})
 }

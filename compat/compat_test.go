@@ -3,11 +3,13 @@ package compat
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"lockstep/compat/internal/raw"
 	"lockstep/compat/internal/report"
 	"lockstep/compat/internal/report/page"
+	"lockstep/compat/internal/report/timeline"
 	"lockstep/compat/internal/scenario"
 	"lockstep/compat/internal/scenarios"
 	"lockstep/compat/internal/secure"
@@ -29,7 +32,7 @@ func TestCompat(t *testing.T) {
 	if os.Getenv("LOCKSTEP_COMPAT") == "" {
 		t.Skip("needs brokers, drivers and minutes: run it with `make compat`")
 	}
-	ctx, cancel := context.WithCancelCause(context.Background())
+	ctx, cancel := endingInTime(t)
 	defer cancel(nil)
 	s, err := readSettings(ctx)
 	if err != nil {
@@ -65,35 +68,61 @@ func TestCompat(t *testing.T) {
 			t.Errorf("clean up: %v", err)
 		}
 	})
-	interrupted(all, cancel)
 	term.Printf("ready after %.1f s", time.Since(start).Seconds())
 
 	results := &report.Results{Target: s.target.Name(), Runtime: s.runtime, Seed: s.seed, Run: runInfo(ctx, s, all[0], start)}
+	digests := new(timeline.Cells)
 	var suites []*scenario.Suite
+	var later *scenario.Later
+	if len(all) > 1 {
+		later = new(scenario.Later)
+	}
 	for i, c := range all {
 		suites = append(suites, &scenario.Suite{Cluster: c, Log: log, Root: s.root, Out: out, Access: in, Nodes: nodesOf(i), Seed: s.seed, Term: term,
-			Results: results, Now: time.Now, Differences: scenarios.Differences(), Patient: s.patient,
+			Results: results, Digests: digests, Now: time.Now, Differences: scenarios.Differences(), Patient: s.patient, Later: later,
 			Again: fmt.Sprintf("make compat SCENARIO=%%s CLIENT=%%s RUNTIME=%s TARGET=%s SEED=%d%s", s.runtime, s.target.Name(), s.seed, s.where())})
 	}
+	finish := sync.OnceValue(func() error {
+		return writeReport(term, log, results, out, digests, start)
+	})
 	// Also when a cell panics: what was finished is worth having.
 	t.Cleanup(func() {
-		if err := log.Close(); err != nil {
-			t.Errorf("history: %v", err)
-		}
-		results.Run.Seconds = time.Since(start).Seconds()
-		results.Sort(scenarios.IDs())
-		if err := results.Write(out); err != nil {
+		if err := finish(); err != nil {
 			t.Error(err)
 		}
-		lies, err := page.Write(out, nil)
-		if err != nil {
-			t.Errorf("the page of the report: %v", err)
-			lies = out
-		}
-		term.Matrix(results)
-		term.Summary(results, time.Since(start), lies)
 	})
+	interrupted(all, cancel, finish)
 	runAll(ctx, t, suites, s)
+}
+
+// endingInTime returns a context that ends a little before Go's own limit for tests (COMPAT_TIMEOUT). That limit would end the
+// process at once, without a report, and leave all that the suite has started.
+func endingInTime(t *testing.T) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	limit, is := t.Deadline()
+	if !is {
+		return ctx, cancel
+	}
+	ctx, end := context.WithDeadlineCause(ctx, limit.Add(-min(toFinish, time.Until(limit)/5)), errors.New("the time of the whole run is up (COMPAT_TIMEOUT)"))
+	return ctx, func(cause error) { cancel(cause); end() }
+}
+
+// toFinish is how long it may take to end clients, judge what they saw, write the report and end the nodes.
+const toFinish = 2 * time.Minute
+
+// writeReport writes all that the run leaves, and shows what came out.
+func writeReport(term *report.Terminal, log *history.Log, results *report.Results, out string, digests *timeline.Cells, start time.Time) error {
+	err := log.Close()
+	results.Run.Seconds = time.Since(start).Seconds()
+	results.Sort(scenarios.IDs())
+	err = errors.Join(err, results.Write(out))
+	lies, wrong := page.Write(out, nil, digests.All())
+	if wrong != nil {
+		lies = out
+	}
+	term.Matrix(results)
+	term.Summary(results, time.Since(start), lies)
+	return errors.Join(err, wrong)
 }
 
 // makeSecure has the nodes ask who connects, if SECURITY says so, and returns what lets clients in. In the context that it returns, the
@@ -139,16 +168,16 @@ func runInfo(ctx context.Context, s settings, c *cluster.Cluster, start time.Tim
 	return info
 }
 
-// interrupted cleans up on Ctrl-C and on being told to end, at once: cells that are under way fail, and their clients
-// end with the suite.
-func interrupted(all []*cluster.Cluster, cancel context.CancelCauseFunc) {
+// interrupted ends the run on Ctrl-C and on being told to: cells that are under way fail, their clients and the nodes end, and the
+// report shows how far the run has come.
+func interrupted(all []*cluster.Cluster, cancel context.CancelCauseFunc, finish func() error) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		sig := <-signals
 		fmt.Fprintf(os.Stderr, "compat: %v: cleaning up\n", sig)
 		cancel(fmt.Errorf("interrupted by %v", sig))
-		if err := closeAll(all); err != nil {
+		if err := errors.Join(closeAll(all), finish()); err != nil {
 			fmt.Fprintln(os.Stderr, "compat:", err)
 		}
 		os.Exit(130)

@@ -1,8 +1,14 @@
-// Package compat is the end-to-end suite: three brokers behind toxiproxy, real clients that read from followers, faults
-// that are shown to bite, and oracles that judge what every client saw. It imports nothing of the broker, and runs against any
-// Kafka-protocol cluster; of Lockstep it also asks what its HTTP endpoints tell.
+// Package compat is the end-to-end suite. It has three brokers behind toxiproxy, real clients that
+// read from followers, and faults that are shown to bite. Oracles judge what every client saw. The
+// suite imports nothing of the broker, and runs against any Kafka-protocol cluster. Of Lockstep it
+// also asks what its HTTP endpoints tell.
 //
-// TestCompat runs it (`make compat`; README.md beside this file says how and what it needs). The order to read in:
-// internal/scenarios is the test plan, internal/scenario the frame it runs in, internal/cluster what is under test,
-// internal/clients who reads and writes, internal/history what is remembered, internal/oracle how it is judged.
+// TestCompat runs it (`make compat`). README.md beside this file says how, and what it needs. The
+// order to read in:
+//   - internal/scenarios: the test plan
+//   - internal/scenario: the frame it runs in
+//   - internal/cluster: what is under test
+//   - internal/clients: who reads and writes
+//   - internal/history: what is remembered
+//   - internal/oracle: how it is judged
 package compat

@@ -111,8 +111,8 @@ func (s *settings) readSecurity(asked string) error {
 	return nil
 }
 
-// countClusters decides on how many clusters scenarios run side by side: as many as asked for, else two where there are
-// processors for them; never more than there are scenarios for.
+// countClusters decides on how many clusters scenarios run side by side. That is as many as asked
+// for, else two where there are processors for them. It is never more than there are scenarios for.
 func (s *settings) countClusters(asked string) error {
 	s.clusters = min(2, runtime.NumCPU())
 	if asked != "" {

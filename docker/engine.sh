@@ -57,7 +57,8 @@ launch() {
   if [ -z "$(ls -A /sys/fs/cgroup 2>/dev/null)" ] && command -v cgroupfs-mount >/dev/null 2>&1; then cgroupfs-mount || true; fi
   # A session of its own: it outlives this script and does not see a Ctrl-C, and
   # holds none of this script's files, or CI would wait for its end.
-  setsid dockerd >"$log" 2>&1 </dev/null &
+  # The kernel passes on what goes to published ports: a process that did would take much of the processors in a run of the suite.
+  setsid dockerd --userland-proxy=false >"$log" 2>&1 </dev/null &
   echo $! >"$pidfile"
   local deadline=$((SECONDS + seconds))
   until engine_answers; do
@@ -73,6 +74,24 @@ launch() {
     fi
     sleep 0.3
   done
+  favour
+}
+
+# favour: without an init all containers are one group, which gets as much of busy processors as any single process beside it. Brokers in
+# containers would miss their heartbeats while their clients have all the time they want.
+favour() {
+  [ ! -d /run/systemd/system ] || return 0 # there everybody is in a group
+  local groups=/sys/fs/cgroup
+  {
+    if [ -d "$groups/cpu" ]; then
+      mkdir -p "$groups/cpu/docker"
+      echo 20480 >"$groups/cpu/docker/cpu.shares"
+    elif [ -f "$groups/cgroup.subtree_control" ]; then
+      echo +cpu >"$groups/cgroup.subtree_control"
+      mkdir -p "$groups/docker"
+      echo 2000 >"$groups/docker/cpu.weight"
+    fi
+  } 2>/dev/null || true # it only costs time
 }
 
 stop() {

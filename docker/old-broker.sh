@@ -3,12 +3,12 @@
 # upgrades a cluster of it (scenario 6.1). Does nothing when it is there already;
 # removes the file where the history does not go back that far, and succeeds.
 #
-# usage: docker/old-broker.sh FILE        GOOS and GOARCH as for go build
+# usage: docker/old-broker.sh FILE        GOOS and GOARCH as for go build; OLD=aa30b56 for another version
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . docker/common.sh
 
-commit=7c5aedd
+commit=${OLD:-7c5aedd}
 file=$1
 [ "$(cat "$file.commit" 2>/dev/null)" != "$commit" ] || exit 0
 

@@ -2,12 +2,12 @@
 
 What this client is like:
 
-- Errors. A delivery report carries the message's error. error_cb tells of everything else, also of what is retried by
-  itself (a broker that refuses the connection is _TRANSPORT, all of them down _ALL_BROKERS_DOWN), from within poll. An
-  error of one partition comes out of poll as a message that has an error().
-- Reset. With auto.offset.reset=error an out-of-range position is _AUTO_OFFSET_RESET, once, and the partition is not
-  fetched again until it is assigned anew: even a seek is refused (_STATE). With any other
-  setting the reset is silent but for a log line. It is a notice "reset".
+- Errors. A delivery report carries the message's error. error_cb tells of everything else, from within poll, also of what is
+  retried by itself. A broker that refuses the connection is _TRANSPORT, all of them down _ALL_BROKERS_DOWN. An error of one
+  partition comes out of poll as a message that has an error().
+- Reset. With auto.offset.reset=error an out-of-range position is _AUTO_OFFSET_RESET, once. The partition is not fetched
+  until it is assigned again: even a seek is refused (_STATE). With any other setting the reset is silent but for a log
+  line. It is a notice "reset".
 - Rack. client.rack. A preferred replica is kept for 5 minutes (fixed), and given up when its connection fails. One that
   falls silent is given up after socket.timeout.ms: a minute.
 - CRC. Checked only with check.crcs=true, which is set here.
@@ -215,8 +215,8 @@ class Consumer:
         try:
             self._client.seek(at)
         except KafkaException as e:
-            # It refuses a partition that it does not fetch at the moment (just assigned, or ended by a reset): one that
-            # was assigned by hand is then assigned anew, as any program would have to do.
+            # It refuses a partition that it does not fetch at the moment (just assigned, or ended by a reset). One that
+            # was assigned by hand is then assigned again, as any program would have to do.
             if self._group or e.args[0].code() != KafkaError._STATE:
                 raise
             self._client.incremental_unassign([at])

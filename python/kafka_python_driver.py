@@ -59,7 +59,7 @@ def decode_one_by_one():
     """Keep kafka-python 3.0's clients in one process apart while they decode.
 
     It compiles the decoder of each kind of answer when the first comes, and changes the class that this is for meanwhile. If
-    two clients' threads do so at once, one decoder may be made for a proxy, and fails for as long as the process lives:
+    two clients' threads do so at once, one decoder may be made for a proxy. It fails for as long as the process lives:
     "object.__new__(X): X is not a type object". An idempotent producer then never gets its id.
     """
     try:

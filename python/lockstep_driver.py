@@ -5,7 +5,7 @@ contract is the package documentation of compat/drivers/protocol (doc.go); this 
 depend on the library. A driver is a subclass of Driver, handed to main().
 
 Every handle has a thread of its own that carries out its commands in order. A consumer's thread polls between
-commands, so that no record polled before a seek can be told after it, and no library is called from two threads.
+commands. So no record polled before a seek can be told after it, and no library is called from two threads.
 """
 
 import binascii
@@ -99,6 +99,10 @@ def record(handle, partition, offset, timestamp, timestamp_type, key, value, hea
     }
 
 
+# Made once: json.dumps makes an encoder at each call, unless everything is at its default.
+to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
+
+
 def describe(error):
     """An error's text, with its type where it is an exception."""
     if isinstance(error, BaseException) and not isinstance(error, Then):
@@ -126,7 +130,7 @@ class Out:
         self._lock = threading.Lock()
 
     def tell(self, *events):
-        lines = "".join(json.dumps(e, ensure_ascii=False, separators=(",", ":")) + "\n" for e in events)
+        lines = "".join(to_json(e) + "\n" for e in events)
         with self._lock:
             try:
                 self._stream.write(lines.encode("utf-8"))
@@ -280,8 +284,8 @@ class Producer(Handle):
 
     def open(self, opening):
         self._lock = threading.Lock()  # guards groups and unknown
-        # Counts of records whose fate is unknown, and the flush that waits for each group of them: the last group is
-        # open, each other waits, in order, to be answered.
+        # Counts of records whose fate is unknown, and the flush that waits for each group of them. The last group is open.
+        # Each other waits, in order, to be answered.
         self._groups = [[0, None]]
         self._unknown = {}  # the records whose fate is unknown: number → done
         self._library = self.session.driver.open_producer(opening["bootstrap"], opening["topic"], opening)

@@ -7,8 +7,8 @@
 #     python/setup.sh lint       # .venv-lint, with what "make lint" checks Python with
 #     PYTHON=python3.12 python/setup.sh
 #
-# It may be run at any time: an environment whose stamp matches its requirements and its interpreter is left alone
-# (some milliseconds), any other is made afresh beside the old one's place, so a broken half is never left behind.
+# It may be run at any time. An environment whose stamp matches its requirements and its interpreter is left alone, which
+# takes some milliseconds. Any other is made beside the old one's place, so a broken half is never left behind.
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)

@@ -55,13 +55,14 @@ suite() {
   nodes=()
 }
 
-# As make package names it.
-label=$(git -c safe.directory="$checkout" describe --tags --always --dirty)
+# version_of CHECKOUT: as make names what it builds there. A clone may shorten the same commit to fewer digits.
+version_of() { git -C "$1" -c safe.directory="$1" describe --tags --always --dirty; }
+label=$(version_of "$checkout")
 
 say 'make install, in a clone'
 git -c safe.directory="$checkout" clone -q "file://$checkout" "$empty/clone"
 make -C "$empty/clone" install DESTDIR="$empty/root" PREFIX=/usr >/dev/null
-[ "$("$empty/root/usr/bin/lockstep" --version)" = "$label" ] || die 1 'the installed program does not know its version.'
+[ "$("$empty/root/usr/bin/lockstep" --version)" = "$(version_of "$empty/clone")" ] || die 1 'the installed program does not know its version.'
 first_records "$empty/root/usr/bin/lockstep"
 
 say 'the archive'

@@ -93,8 +93,8 @@ func costOfSingleRecords(ctx context.Context, s *System, size int) (paid, error)
 func gigabytes(w scale.Written) float64      { return float64(w.Bytes) / 1e9 }
 func millionBatches(w scale.Written) float64 { return float64(w.Batches) / 1e6 }
 
-// flat writes ready-made batches to a new topic, as fast as it goes; to another one if a leader moves meanwhile, which bare
-// writers do not follow.
+// flat writes ready-made batches to a new topic, as fast as it goes. Bare writers do not follow a
+// leader that moves meanwhile, so it takes another topic then.
 func flat(ctx context.Context, s *System, partitions int, amount func(scale.Written) float64, load scale.Load) (paid, error) {
 	load.PerRequest, load.Addrs = 1, map[int32]string{}
 	for _, n := range s.Cluster.Members() {

@@ -69,8 +69,9 @@ type trialOf struct {
 }
 
 const (
-	// settle is how long the client has been writing when the leader is killed: longer than the five seconds for which franz-go
-	// keeps metadata before it looks again, so that it is not still waiting from its start.
+	// settle is how long the client has been writing when the leader is killed. That is longer than
+	// the five seconds for which franz-go keeps metadata before it looks again. So it is not still
+	// waiting from its start.
 	settle = 6 * time.Second
 	// calm is how long the client has to be writing again for a trial to be over.
 	calm = time.Second

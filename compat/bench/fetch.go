@@ -185,8 +185,9 @@ func fetchRequest(topic string, offset int64) *kmsg.FetchRequest {
 	return req
 }
 
-// behind is the offset behind the last whole batch of an answer, or next if there is none. Of a batch (magic 2) the base
-// offset is in bytes 0–7, the length from byte 12 on in 8–11, and the last offset's distance in 23–26.
+// behind is the offset behind the last whole batch of an answer, or next if there is none. Of a
+// batch (magic 2) the base offset is in bytes 0–7. The length from byte 12 on is in 8–11, and the
+// last offset's distance in 23–26.
 func behind(batches []byte, next int64) int64 {
 	const prefix, header = 12, 61
 	for len(batches) >= header {

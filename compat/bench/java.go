@@ -102,8 +102,8 @@ func fetchJava(ctx context.Context, s *System) (map[string]float64, error) {
 	}))
 }
 
-// fetched reads the line of ConsumerPerformance: two times, MiB, MiB a second, records, records a second, and the
-// milliseconds that went into finding a group and into fetching.
+// fetched reads the line of ConsumerPerformance. That has two times, MiB, MiB a second, records,
+// records a second, and the milliseconds that went into finding a group and into fetching.
 func fetched(out string) (bytes, seconds float64, err error) {
 	for line := range strings.Lines(out) {
 		fields := strings.Split(strings.TrimSpace(line), ", ")

@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftAlone is what the replication library does by itself with entries of the size of our blobs: no Kafka protocol, no
-// disk, nothing to apply to.
+// raftAlone is what the replication library does by itself with entries of the size of our blobs.
+// It has no Kafka protocol, no disk, and nothing to apply to.
 func raftAlone(ctx context.Context, s *System) (map[string]float64, error) {
 	nodes, err := raftNodes(3)
 	defer func() {

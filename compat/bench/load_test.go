@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// A steady load sends what is due whatever happens, every counted record is acknowledged and read once, and its latency
-// counts from when it was due.
+// A steady load sends what is due whatever happens. Every counted record is acknowledged and read
+// once, and its latency counts from when it was due.
 func TestSteady(t *testing.T) {
 	const topic, rate = "t", 1000
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, topic))

@@ -6,13 +6,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"lockstep/compat/internal/command"
 )
 
 func main() {
@@ -26,17 +26,17 @@ func main() {
 	flag.BoolVar(&o.report, "report", false, "make results.json and the page anew from the samples there are, measure nothing")
 	flag.StringVar(&o.system, "system", ".*", "regular expression that must match the name of a system to be measured")
 	serve := flag.String(serveFlag, "", "be the file server of limit-fileserver")
+	guess := flag.String(guessFlag, "", "be the process of logins-.* whose logins fail")
 	flag.Parse()
+	if *guess != "" {
+		fmt.Fprintln(os.Stderr, "bench:", guessPasswords(*guess))
+		os.Exit(1)
+	}
 	if *serve != "" {
 		fmt.Fprintln(os.Stderr, "bench:", serveFile(*serve))
 		os.Exit(1)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, o); err != nil {
-		fmt.Fprintln(os.Stderr, "bench:", err)
-		os.Exit(1)
-	}
+	command.Run("bench", func(ctx context.Context) error { return run(ctx, o) })
 }
 
 type options struct {

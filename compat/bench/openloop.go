@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// steady is a load of so many records a second that does not slow down when the system does. Every record carries the time
-// at which it was due, and its latency counts from then: what waits because something before it was slow has waited
-// (coordinated omission is when that is left out).
+// steady is a load of so many records a second that does not slow down when the system does. Every
+// record carries the time at which it was due, and its latency counts from then. What waits because
+// something before it was slow has waited. Leaving that out is called coordinated omission.
 type steady struct {
 	topic string
 	rate  int           // records a second

@@ -21,10 +21,12 @@ var filler struct {
 	at   int64 // the next page that was not read yet
 }
 
-// fullCache has the page cache take up all free memory, as it does on any server that has run for a while, once what earlier
-// measurements have written is on the disk. What is measured then takes memory from the cache. Free memory is another matter on a
-// virtual machine whose host takes it back: the first write to each page costs many times what a write costs. And where a
-// fifth of the memory waits for the disk, writers wait too. It is done before each system alike.
+// fullCache has the page cache take up all free memory, as it does on any server that has run for a
+// while. First it waits until what earlier measurements have written is on the disk. What is
+// measured then takes memory from the cache. Free memory is another matter on a virtual machine
+// whose host takes it back. The first write to each page costs many times what a write costs. And
+// where a fifth of the memory waits for the disk, writers wait too. It is done before each system
+// alike.
 func fullCache() error {
 	syscall.Sync()
 	fs, err := procfs.NewDefaultFS()

@@ -29,8 +29,8 @@ func produceRows() []Row {
 	return out
 }
 
-// cost runs load, which says how many bytes it has had a cluster take or give within how many seconds, and makes
-// throughput and all brokers' CPU time of it.
+// cost runs load, which says how many bytes it has had a cluster take or give, within how many
+// seconds. cost makes throughput and all brokers' CPU time of it.
 func cost(s *System, load func() (bytes, span float64, err error)) (map[string]float64, error) {
 	p, err := pay(s, load)
 	if err != nil {
@@ -56,8 +56,8 @@ func pay(s *System, load func() (amount, span float64, err error)) (paid, error)
 	return paid{amount, span, after.CPU - before.CPU}, err
 }
 
-// produceFranz writes as much to one system as to the other, and less than the page cache takes: then writers would wait for the
-// disk, which three nodes share here.
+// produceFranz writes as much to one system as to the other, and less than the page cache takes.
+// Else writers would wait for the disk, which three nodes share here.
 func produceFranz(ctx context.Context, s *System) (map[string]float64, error) {
 	topic, err := newTopic(ctx, s.Cluster, partitions)
 	if err != nil {

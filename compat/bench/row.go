@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// Row is one thing that is measured: on one system at a time, always by the same function, whatever system it is.
-// Rows of several classes share a Name when they are the same measurement; where two of them want the same system
-// with the same durability, it is measured once for both.
+// Row is one thing that is measured: on one system at a time, always by the same function, whatever
+// system it is. Rows of several classes share a Name when they are the same measurement. Where two
+// of them want the same system with the same durability, it is measured once for both.
 type Row struct {
 	Name  string // what ROW= matches
 	What  string // how it is measured, in a line

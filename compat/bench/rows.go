@@ -19,6 +19,7 @@ func rows() []Row {
 		freshnessRows(),
 		costRows(),
 		tlsRows(),
+		loginRows(),
 		handoverRows(),
 		failoverRows(),
 		startRows(),

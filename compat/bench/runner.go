@@ -28,8 +28,8 @@ type Curve struct {
 	Y    []float64 `json:"y"`
 }
 
-// life is one system at one durability, from its start to its end: everything that is to be known of it is measured in
-// that time, and no other system is alive.
+// life is one system at one durability, from its start to its end. Everything that is to be known
+// of it is measured in that time, and no other system is alive.
 type life struct {
 	kind    Kind
 	durable bool

@@ -49,8 +49,8 @@ func starts(ctx context.Context, s *System, nodes int) (map[string]float64, erro
 	return map[string]float64{"fresh": millis(fresh), "restart": millis(again)}, nil
 }
 
-// stopAll stops all nodes at the same time, and kills those that are still there after a while: the last of three Kafka nodes
-// has no controllers left to tell of its end, and would try for minutes.
+// stopAll stops all nodes at the same time, and kills those that are still there after a while. The
+// last of three Kafka nodes has no controllers left to tell of its end, and would try for minutes.
 func stopAll(ctx context.Context, c *cluster.Cluster, within time.Duration) error {
 	graceful, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

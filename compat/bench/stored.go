@@ -19,10 +19,11 @@ import (
 func storedRows() []Row {
 	return []Row{
 		{Name: "fetch-scattered", Class: Defaults, Pairs: 3, Measure: fetchScattered,
-			What: fmt.Sprintf("one topic of %d that were written at the same time, in batches of one record of %d bytes, read by a bare reader; cold: with nothing in the page cache",
-				scatteredTopics, smallRecord),
+			What: fmt.Sprintf("one topic of %d that were written at the same time, in batches of one record of %d bytes, read by a bare reader when the brokers "+
+				"have come to rest, after %.0f s at most; cold: with nothing in the page cache; written: brokers' CPU time until then, of all topics",
+				scatteredTopics, smallRecord, restWithin.Seconds()),
 			Figures: []Figure{{Name: "warm", Unit: "records/s", Goal: ratioAtLeast(1)}, {Name: "cold", Unit: "records/s", Goal: ratioAtLeast(1)},
-				{Name: "cpu", Unit: "s/million"}}},
+				{Name: "cpu", Unit: "s/million"}, {Name: "written", Unit: "s/million"}}},
 		{Name: "start-full", Class: Defaults, Life: Alone, Pairs: 3, Measure: startFull,
 			What:    "one node with 10 GB stored (QUICK=1: 1 GB): from its start after kill -9 to the first acknowledged write",
 			Figures: []Figure{{Name: "restart", Unit: "ms", Goal: ratioAtMost(1)}}},
@@ -36,7 +37,13 @@ const scatteredTopics = 100
 func fetchScattered(ctx context.Context, s *System) (map[string]float64, error) {
 	prefix := fmt.Sprintf("scattered-%d-", topicNumber.Add(1))
 	each := s.Bench.Count(10_000, 400)
-	if err := scatter(ctx, s, prefix, each); err != nil {
+	written, err := pay(s, func() (float64, float64, error) {
+		if err := scatter(ctx, s, prefix, each); err != nil {
+			return 0, 0, err
+		}
+		return float64(each * scatteredTopics), 0, rest(ctx, s)
+	})
+	if err != nil {
 		return nil, err
 	}
 	topic := prefix + "0"
@@ -65,7 +72,33 @@ func fetchScattered(ctx context.Context, s *System) (map[string]float64, error) 
 		}
 		return float64(read), time.Since(start).Seconds(), nil
 	})
-	return map[string]float64{"cold": median(cold), "warm": p.amount / p.span, "cpu": p.cpu / p.amount * 1e6}, err
+	return map[string]float64{"cold": median(cold), "warm": p.amount / p.span, "cpu": p.cpu / p.amount * 1e6, "written": written.cpu / written.amount * 1e6}, err
+}
+
+const (
+	// restWithin is how long brokers may put what was written in order before it is read.
+	restWithin = time.Minute
+	// restLook is how long they are looked at, and restCPU the share of a processor below which all together are at rest.
+	restLook = 5 * time.Second
+	restCPU  = 0.1
+)
+
+// rest waits until the brokers do hardly anything, or for restWithin.
+func rest(ctx context.Context, s *System) error {
+	for end := time.Now().Add(restWithin); time.Now().Before(end); {
+		p, err := pay(s, func() (float64, float64, error) {
+			select {
+			case <-ctx.Done():
+				return 0, 0, ctx.Err()
+			case <-time.After(restLook):
+				return 0, restLook.Seconds(), nil
+			}
+		})
+		if err != nil || p.cpu < restCPU*p.span {
+			return err
+		}
+	}
+	return nil
 }
 
 // scatter makes the topics and writes so many batches of one record to each, in turn.

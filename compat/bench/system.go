@@ -63,16 +63,18 @@ func (tunedKafka) Target(root string) cluster.Target {
 	return cluster.Kafka{Root: root, Stock: true, JVM: tunedJVM()}
 }
 
-// tunedJVM is what Kafka's documentation gives as typical (kafka.apache.org/41/operations/java-version), but for the heap: that is
-// 6 GiB there, and three nodes of 2 GiB have to leave this machine its page cache.
+// tunedJVM is what Kafka's documentation gives as typical
+// (kafka.apache.org/41/operations/java-version), but for the heap. That is 6 GiB there, and three
+// nodes of 2 GiB have to leave this machine its page cache.
 func tunedJVM() []string {
 	return []string{"-Xmx2g", "-Xms2g", "-XX:MetaspaceSize=96m", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
 		"-XX:InitiatingHeapOccupancyPercent=35", "-XX:G1HeapRegionSize=16M", "-XX:MinMetaspaceFreeRatio=50",
 		"-XX:MaxMetaspaceFreeRatio=80", "-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true"}
 }
 
-// tunedSettings are what guides to more throughput raise first: threads (Conduktor's "Maximize Kafka Broker I/O Throughput" has these
-// numbers), replica fetchers, and socket buffers (those of the OpenMessaging Benchmark's Kafka).
+// tunedSettings are what guides to more throughput raise first. These are threads (Conduktor's
+// "Maximize Kafka Broker I/O Throughput" has these numbers), replica fetchers, and socket buffers
+// (those of the OpenMessaging Benchmark's Kafka).
 func tunedSettings() map[string]string {
 	return map[string]string{"num.network.threads": "8", "num.io.threads": "16", "num.replica.fetchers": "4",
 		"socket.send.buffer.bytes": "1048576", "socket.receive.buffer.bytes": "1048576", "replica.socket.receive.buffer.bytes": "1048576"}

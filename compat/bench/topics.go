@@ -19,8 +19,8 @@ const partitions = 6
 
 var topicNumber atomic.Int64
 
-// newTopic creates a topic with a name of its own and a replica on every node, and waits until every node knows a leader
-// of every partition.
+// newTopic creates a topic with a name of its own and a replica on every node. It waits until every
+// node knows a leader of every partition.
 func newTopic(ctx context.Context, c *cluster.Cluster, partitions int) (string, error) {
 	name := fmt.Sprintf("bench-%d", topicNumber.Add(1))
 	conn, err := raw.Dial(ctx, c.Direct(1))

@@ -1,8 +1,8 @@
 // Command chaos runs random schedules of faults against three nodes under real clients (`make chaos`), and shortens those that
 // fail. docs/suite-chaos.md says how to use it; package internal/chaos does the work.
 //
-// Read settings.go for what the environment says, main.go for one run after the other, hunt.go for what is done about a run
-// that failed, and planted.go for how it is shown that a run can fail.
+// settings.go has what the environment says, and main.go has one run after the other. hunt.go has
+// what is done about a run that failed. planted.go shows that a run can fail.
 package main
 
 import (

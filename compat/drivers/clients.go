@@ -33,20 +33,23 @@ var Clients = []Client{
 	{
 		Name:  "java-3",
 		SetUp: []string{"java/setup.sh", "kafka-3"},
-		args:  javaArgs("java/kafka-3/target/lib/*", "lockstep.driver.Driver"),
+		args:  javaArgs("java/kafka-3/target", "lockstep.driver.Driver"),
 		needs: []string{"java/target/stamp", "java/kafka-3/target/stamp"},
 	},
 }
 
-// JavaArgs is the command line, at the repository's top, of one of the main classes that java/target holds: the driver, or
-// one of Apache Kafka's tools. Its flags are for short lives: they halve the time to start.
+// JavaArgs is the command line, at the repository's top, of one of the main classes that
+// java/target holds. These are the driver and Apache Kafka's tools. Its flags are for short lives:
+// they halve the time to start.
 func JavaArgs(mainClass string, args ...string) []string {
-	return javaArgs("java/target/lib/*", mainClass, args...)
+	return javaArgs("java/target", mainClass, args...)
 }
 
-func javaArgs(libraries, mainClass string, args ...string) []string {
-	return append([]string{"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xmx256m",
-		"-cp", "java/target/classes:" + libraries, mainClass}, args...)
+// javaArgs takes the folder of the libraries. It has the classes that java/setup.sh keeps for a quick start as well. The JVM
+// does without them where they are missing or another JVM's. It says so on stderr: stdout is the driver's.
+func javaArgs(folder, mainClass string, args ...string) []string {
+	return append([]string{"java", "-Xlog:disable", "-Xlog:all=warning:stderr", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:SharedArchiveFile=" + folder + "/classes.jsa",
+		"-Xmx256m", "-cp", "java/target/java-driver-1.jar:" + folder + "/lib/*", mainClass}, args...)
 }
 
 func goClient(name, folder string) Client {

@@ -10,8 +10,8 @@ import (
 	"lockstep/compat/drivers/protocol"
 )
 
-// TestManners starts every driver that is set up and checks what needs no broker: what it is, what it says to nonsense,
-// and that it goes when its stdin closes.
+// TestManners starts every driver that is set up and checks what needs no broker. That is what it
+// is, what it says to nonsense, and that it goes when its stdin closes.
 func TestManners(t *testing.T) {
 	for _, c := range Clients {
 		t.Run(c.Name, func(t *testing.T) {
@@ -69,8 +69,8 @@ func TestManners(t *testing.T) {
 	}
 }
 
-// TestGoneBroker checks that a driver with handles open on a broker that is not there answers what it can, fails what
-// it was sent, and still exits in time.
+// TestGoneBroker checks that a driver with handles open on a broker that is not there behaves. It
+// answers what it can, fails what it was sent, and still exits in time.
 func TestGoneBroker(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -18,8 +18,9 @@ import (
 	"lockstep/compat/drivers/protocol"
 )
 
-// TestRoundTrip runs every driver that is set up against the broker at LOCKSTEP_TEST_BOOTSTRAP: nasty records in every
-// codec, read back by the same client and by franz-go, then a seek, a reset, and a group that commits.
+// TestRoundTrip runs every driver that is set up against the broker at LOCKSTEP_TEST_BOOTSTRAP. It
+// sends nasty records in every codec, which the same client and franz-go read back. Then come a
+// seek, a reset, and a group that commits.
 func TestRoundTrip(t *testing.T) {
 	bootstrap := os.Getenv("LOCKSTEP_TEST_BOOTSTRAP")
 	if bootstrap == "" {

@@ -13,8 +13,9 @@ import (
 	"lockstep/compat/drivers/protocol"
 )
 
-// TestTransactions puts every driver that has transactions through one that is aborted, one that is committed with offsets of a
-// group, and one whose producer is replaced. The broker is at LOCKSTEP_TEST_BOOTSTRAP, or one in memory.
+// TestTransactions puts every driver that has transactions through three. One is aborted, one is
+// committed with offsets of a group, and of one the producer is replaced. The broker is at
+// LOCKSTEP_TEST_BOOTSTRAP, or one in memory.
 func TestTransactions(t *testing.T) {
 	bootstrap := os.Getenv("LOCKSTEP_TEST_BOOTSTRAP")
 	if bootstrap == "" {

@@ -7,13 +7,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"lockstep/compat/internal/cluster"
+	"lockstep/compat/internal/command"
 )
 
 func main() {
@@ -22,13 +21,7 @@ func main() {
 	flag.StringVar(&s.shots, "shots", "", "`directory` for pictures of the page at several sizes, light and dark")
 	flag.BoolVar(&s.fire, "fire", false, "wait until alerts fire, which takes two minutes more")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, s)
-	stop()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "monitoring:", err)
-		os.Exit(1)
-	}
+	command.Run("monitoring", func(ctx context.Context) error { return run(ctx, s) })
 }
 
 type settings struct {

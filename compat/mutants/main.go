@@ -5,11 +5,11 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"regexp"
-	"syscall"
 	"time"
+
+	"lockstep/compat/internal/command"
 )
 
 func main() {
@@ -21,12 +21,7 @@ func main() {
 	flag.BoolVar(&r.planned, "planned", false, "look for each bug only where plan.go says")
 	flag.DurationVar(&r.limit, "limit", 6*time.Minute, "longest time for one bug")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, &r, *only); err != nil {
-		fmt.Fprintln(os.Stderr, "mutants:", err)
-		os.Exit(1)
-	}
+	command.Run("mutants", func(ctx context.Context) error { return run(ctx, &r, *only) })
 }
 
 func run(ctx context.Context, r *runner, only string) error {

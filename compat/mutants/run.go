@@ -51,6 +51,17 @@ func bugsOf(ctx context.Context, binary string) ([]bug, error) {
 // cells chooses cells, by regular expressions over whole names; "" is all.
 type cells struct{ scenario, client string }
 
+// logins are the scenarios in which clients log in.
+const logins = "10."
+
+// security returns what SECURITY is for the cells.
+func (c cells) security() string {
+	if strings.HasPrefix(strings.ReplaceAll(c.scenario, `\`, ""), logins) {
+		return "SASL_SSL"
+	}
+	return ""
+}
+
 // hunt runs the suite against one bug until a cell catches it.
 func (r *runner) hunt(ctx context.Context, b bug) verdict {
 	start := time.Now()
@@ -110,21 +121,24 @@ func (r *runner) control(ctx context.Context, verdicts []verdict) verdict {
 }
 
 func (r *runner) passes(ctx context.Context, verdicts []verdict) (passed []string, err error) {
-	by := map[string][]string{} // client → scenarios
+	type group struct{ client, security string }
+	by := map[group][]string{} // scenarios
 	for _, v := range verdicts {
 		scenario, client := v.where()
-		if v.Caught && v.Mutant != none && client != "go" && !slices.Contains(by[client], scenario) {
-			by[client] = append(by[client], scenario)
+		of := group{client, cells{scenario, client}.security()}
+		if v.Caught && v.Mutant != none && client != "go" && !slices.Contains(by[of], scenario) {
+			by[of] = append(by[of], scenario)
 		}
 	}
-	for client, scenarios := range by {
+	for of, scenarios := range by {
+		client := of.client
 		slices.Sort(scenarios)
 		fmt.Printf("  …  without a bug: %s with %s\n", strings.Join(scenarios, ", "), client)
 		for i, id := range scenarios {
 			scenarios[i] = strings.ReplaceAll(id, ".", `\.`)
 		}
 		where := cells{strings.Join(scenarios, "|"), client}
-		ran, err := r.run(ctx, filepath.Join(r.out, "none", client), "", where, 2*r.limit)
+		ran, err := r.run(ctx, filepath.Join(r.out, "none", client+of.security), "", where, 2*r.limit)
 		if err != nil {
 			return passed, err
 		}
@@ -160,7 +174,8 @@ func (r *runner) run(ctx context.Context, out, bug string, where cells, limit ti
 	cmd := exec.CommandContext(ctx, r.suite, "-test.run", "^TestCompat$", "-test.timeout", "0")
 	cmd.Dir, cmd.Stdout, cmd.Stderr = r.dir, log, log
 	cmd.Env = append(os.Environ(), "LOCKSTEP_COMPAT=1", "RUNTIME=process", "TARGET=lockstep", "FAILFAST=1", "CLUSTERS=1", "OUT="+out,
-		"BINARY="+r.binary, "LOCKSTEP_MUTANT="+bug, "SCENARIO="+where.scenario, "CLIENT="+where.client)
+		"BINARY="+r.binary, "LOCKSTEP_MUTANT="+bug, "SCENARIO="+where.scenario, "CLIENT="+where.client,
+		"SECURITY="+where.security())
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it ends what it has started
 	cmd.WaitDelay = 20 * time.Second
 	runErr := cmd.Run()

@@ -52,6 +52,9 @@ func (v *verdict) judge(ran []cell, shows *regexp.Regexp) bool {
 	return false
 }
 
+// noComplaint matches lines that may name the bug without anybody having noticed it.
+var noComplaint = regexp.MustCompile(`^(logs|again|planted bug): `)
+
 var oracleRule = regexp.MustCompile(`^oracle \d+, [\w-]+`)
 
 // longest is how many characters of a scenario's own check are told.
@@ -61,7 +64,7 @@ const longest = 110
 func complaintIn(reason string, shows *regexp.Regexp) string {
 	for line := range strings.Lines(reason) {
 		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "logs: ") || strings.HasPrefix(line, "again: ") || !shows.MatchString(line) {
+		if noComplaint.MatchString(line) || !shows.MatchString(line) {
 			continue
 		}
 		if rule := oracleRule.FindString(line); rule != "" {

@@ -43,3 +43,11 @@ func TestPlanAndListAgree(t *testing.T) {
 		t.Error("a difference between plan and list goes unnoticed")
 	}
 }
+
+// TestOwnDescriptionIsNoCatch: a broker says which bug it has, in words like those of the complaint.
+func TestOwnDescriptionIsNoCatch(t *testing.T) {
+	var v verdict
+	if v.judge([]cell{{Status: "fail", Reason: "planted bug: torn: it has two ends\npanic: out of memory"}}, shows(`has two ends`)) {
+		t.Errorf("caught by %s", v.By)
+	}
+}

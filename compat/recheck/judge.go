@@ -12,6 +12,7 @@ import (
 	"lockstep/compat/internal/history"
 	"lockstep/compat/internal/oracle"
 	"lockstep/compat/internal/report"
+	"lockstep/compat/internal/report/timeline"
 	"lockstep/compat/internal/scenario"
 	"lockstep/compat/internal/scenarios"
 )
@@ -22,7 +23,9 @@ const unfinished report.Status = "unfinished"
 // cell is one cell of the run and its verdict now.
 type cell struct {
 	name       string
-	events     []history.Event
+	events     []history.Event // until it is judged
+	count      int             // of them
+	judged     bool
 	status     report.Status
 	complaint  string
 	violations []oracle.Violation
@@ -47,29 +50,65 @@ func (c *cell) differs() bool {
 	return c.was != "" && c.was != c.status || c.wasViolations >= 0 && c.wasViolations != int64(len(c.violations))
 }
 
-// recheck judges every cell of the run in dir, in the order in which they began.
-func recheck(dir string) ([]*cell, error) {
+// recheck judges every cell of the run in dir, in the order in which they began. digests gets what the report draws of them.
+func recheck(dir string, digests *timeline.Cells) ([]*cell, error) {
 	f, err := os.Open(filepath.Join(dir, "history.jsonl"))
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	events, err := history.Load(f)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", f.Name(), err)
-	}
 	target, was, err := statuses(dir)
 	if err != nil {
 		return nil, err
 	}
-	cells := byCell(events)
-	for _, c := range cells {
-		c.was = was[c.name]
-		id, client, _ := strings.Cut(c.name, "/")
-		c.differences = scenarios.Differences().Of(target, id, client)
-		c.judge()
+	all := &cells{byName: map[string]*cell{}, begin: func(name string) *cell {
+		id, client, _ := strings.Cut(name, "/")
+		return &cell{name: name, was: was[name], differences: scenarios.Differences().Of(target, id, client)}
+	}, digests: digests}
+	if err := history.Load(f, all.add); err != nil {
+		return nil, fmt.Errorf("%s: %w", f.Name(), err)
 	}
-	return cells, nil
+	for _, c := range all.order {
+		if !c.judged {
+			all.judge(c)
+		}
+	}
+	return all.order, nil
+}
+
+// cells parts the events. Each cell is judged as soon as its verdict has been read, and only the events that cards need
+// are kept: a whole run has gigabytes.
+type cells struct {
+	begin   func(name string) *cell
+	byName  map[string]*cell
+	order   []*cell
+	digests *timeline.Cells
+}
+
+func (cs *cells) add(e *history.Event) {
+	c := cs.byName[e.Cell]
+	if c == nil {
+		c = cs.begin(e.Cell)
+		cs.byName[e.Cell] = c
+		cs.order = append(cs.order, c)
+	}
+	if e.Kind == history.Retried {
+		c.events, c.judged = nil, false // what the cell did before does not count
+	}
+	if c.judged {
+		return // a client said it after the verdict, and the run did not judge it either
+	}
+	c.events = append(c.events, *e)
+	if e.Kind == history.Verdict {
+		cs.judge(c)
+	}
+}
+
+func (cs *cells) judge(c *cell) {
+	all := c.events
+	c.judge()
+	cs.digests.Add(c.name, all, !c.good() || c.was == report.Fail || c.was == report.Unknown || len(c.violations) > 0)
+	c.count, c.events, c.judged = len(c.events), nil, true
 }
 
 // statuses are the run's target and its own verdicts, by scenario/client; none when the run was cut off before it wrote them.
@@ -92,36 +131,14 @@ func statuses(dir string) (string, map[string]report.Status, error) {
 	return results.Target, out, nil
 }
 
-// byCell parts the events. What a retried cell did before does not count.
-func byCell(events []history.Event) []*cell {
-	byName := map[string]*cell{}
-	var order []*cell
-	for _, e := range events {
-		c := byName[e.Cell]
-		if c == nil {
-			c = &cell{name: e.Cell}
-			byName[e.Cell] = c
-			order = append(order, c)
-		}
-		if e.Kind == history.Retried {
-			c.events = c.events[:0]
-		}
-		c.events = append(c.events, e)
-	}
-	return order
-}
-
-// judge comes to the verdict as the suite does: a violation that no known difference explains makes a failure; without
-// one the scenario's own complaints decide.
+// judge comes to the verdict as the suite does. A violation that no known difference explains makes
+// a failure. Without one the scenario's own complaints decide.
 func (c *cell) judge() {
 	c.status, c.wasViolations = unfinished, -1
-	// What a client said after the verdict, the run did not judge either.
-	for i := len(c.events) - 1; i >= 0; i-- {
-		if v := c.events[i]; v.Kind == history.Verdict {
-			c.status, c.complaint, c.wasViolations = report.Status(v.Name), v.Text, v.Counts["violations"]
-			c.events = c.events[:i]
-			break
-		}
+	if last := len(c.events) - 1; c.events[last].Kind == history.Verdict {
+		v := c.events[last]
+		c.status, c.complaint, c.wasViolations = report.Status(v.Name), v.Text, v.Counts["violations"]
+		c.events = c.events[:last]
 	}
 	c.violations = oracle.Judge(c.events)
 	c.still = oracle.LongestStill(c.events)

@@ -9,6 +9,7 @@ import (
 
 	"lockstep/compat/internal/oracle"
 	"lockstep/compat/internal/report/page"
+	"lockstep/compat/internal/report/timeline"
 )
 
 func main() {
@@ -16,13 +17,14 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: recheck DIR (a run's directory below compat/out)")
 		os.Exit(2)
 	}
-	cells, err := recheck(os.Args[1])
+	var digests timeline.Cells
+	cells, err := recheck(os.Args[1], &digests)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "recheck:", err)
 		os.Exit(2)
 	}
 	good := show(os.Stdout, cells)
-	if err := writePage(os.Args[1], cells); err != nil {
+	if err := writePage(os.Args[1], cells, digests.All()); err != nil {
 		fmt.Fprintln(os.Stderr, "recheck:", err)
 		os.Exit(2)
 	}
@@ -31,14 +33,14 @@ func main() {
 	}
 }
 
-// writePage makes the run's report.html anew, with the violations found now. A run that was cut off before it wrote its
+// writePage makes the run's report.html again, with the violations found now. A run that was cut off before it wrote its
 // results has none.
-func writePage(dir string, cells []*cell) error {
+func writePage(dir string, cells []*cell, digests map[string]*timeline.Cell) error {
 	found := map[string][]oracle.Violation{}
 	for _, c := range cells {
 		found[c.name] = c.violations
 	}
-	path, err := page.Write(dir, found)
+	path, err := page.Write(dir, found, digests)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -56,7 +58,7 @@ func show(w io.Writer, cells []*cell) bool {
 	good := true
 	for _, c := range cells {
 		fmt.Fprintf(w, "%-30s %-10s %7d events, %d violations, longest stop %d ms (%s)\n",
-			c.name, c.status, len(c.events), len(c.violations), c.still.For.Milliseconds(), c.still.Handle)
+			c.name, c.status, c.count, len(c.violations), c.still.For.Milliseconds(), c.still.Handle)
 		if c.complaint != "" {
 			fmt.Fprintln(w, c.complaint)
 		}

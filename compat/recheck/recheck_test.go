@@ -11,10 +11,12 @@ import (
 	"testing"
 
 	"lockstep/compat/internal/report"
+	"lockstep/compat/internal/report/timeline"
 )
 
-// The histories in testdata are thirty records' worth of a real run of 5.1: good as it was, broken with an undelivered
-// tail, a spoilt value, a flipped bit and a high watermark that falls.
+// The histories in testdata are thirty records' worth of a real run of 5.1. One is good as it was.
+// The others have an undelivered tail, a spoilt value, a flipped bit and a high watermark that
+// falls.
 
 func TestSavedRuns(t *testing.T) {
 	tests := []struct {
@@ -26,7 +28,7 @@ func TestSavedRuns(t *testing.T) {
 		{"broken", report.Fail, []string{"1:differs", "2:two-values", "3:crc", "5:fell", "8:undelivered"}},
 	}
 	for _, tt := range tests {
-		cells, err := recheck(filepath.Join("testdata", tt.dir))
+		cells, err := recheck(filepath.Join("testdata", tt.dir), new(timeline.Cells))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,6 +78,7 @@ func TestAnotherVerdict(t *testing.T) {
 			})
 		}, report.Fail, "*** the run's verdict was pass, with 0 violations"},
 		{"cut off before its verdict", func() []string { return lines[:len(lines)-1] }, unfinished, "unfinished"},
+		{"killed while it wrote", func() []string { return append(lines[:len(lines)-2:len(lines)-2], lines[len(lines)-2][:50]) }, unfinished, "unfinished"},
 		{"tried again: the first try does not count", func() []string {
 			retried := `{"at":1,"kind":"retried","cell":"5.1/franz-go"}` + "\n"
 			return append(append([]string{lines[0], lines[1], lines[1]}, retried), lines...)
@@ -84,7 +87,7 @@ func TestAnotherVerdict(t *testing.T) {
 	for _, tt := range tests {
 		write(t, dir, "history.jsonl", strings.Join(tt.change(), ""))
 		write(t, dir, "results.json", string(results))
-		cells, err := recheck(dir)
+		cells, err := recheck(dir, new(timeline.Cells))
 		if err != nil {
 			t.Fatal(tt.name, err)
 		}

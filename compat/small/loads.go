@@ -34,6 +34,7 @@ var loads = []load{
 	{"groups", groups},
 	{"offsets by time", times},
 	{"large admin requests", admin},
+	{"a producer a message", oneEach},
 }
 
 const partitions = 100 // of a topic
@@ -213,6 +214,11 @@ func produce(topic string, to []int32, size int) (*kmsg.ProduceRequest, error) {
 	if err != nil {
 		return nil, err
 	}
+	return produceBatch(topic, to, batch), nil
+}
+
+// produceBatch is a request with the same batch for each of some partitions.
+func produceBatch(topic string, to []int32, batch []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = 8, -1, int32(loadTime.Milliseconds())
 	t := kmsg.NewProduceRequestTopic()
@@ -223,7 +229,7 @@ func produce(topic string, to []int32, size int) (*kmsg.ProduceRequest, error) {
 		t.Partitions = append(t.Partitions, part)
 	}
 	req.Topics = append(req.Topics, t)
-	return req, nil
+	return req
 }
 
 // tooLarge sends 20 Produce requests of 90 MB, which a node with so little memory does not take. It has to say so in its log.

@@ -6,10 +6,10 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/signal"
 	"slices"
-	"syscall"
 	"time"
+
+	"lockstep/compat/internal/command"
 )
 
 func main() {
@@ -18,17 +18,13 @@ func main() {
 	memory := flag.Int("memory", 128, "what each node may use, in `MB`")
 	only := flag.String("load", "", "the one load to run; its `name`")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	err := survives(ctx, *image, *memory, *only)
-	if err == nil && *older != "" {
-		err = dies(ctx, *older, *memory)
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "small:", err)
-		stop()
-		os.Exit(1)
-	}
+	command.Run("small", func(ctx context.Context) error {
+		err := survives(ctx, *image, *memory, *only)
+		if err == nil && *older != "" {
+			err = dies(ctx, *older, *memory)
+		}
+		return err
+	})
 }
 
 // survives runs the loads, and returns an error if a node has ended, or has not served.

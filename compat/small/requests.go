@@ -85,7 +85,8 @@ func groups(ctx context.Context, c *nodes) (string, error) {
 	return fmt.Sprintf("%d members; %d of %d other groups refused", members, refused.Load(), others), nil
 }
 
-// times has 50 clients ask for the offset of a time, for which the node has to look into a batch that unpacks to 12 MB.
+// times has 50 clients ask for the offset of a time. For that the node has to look into a batch
+// that unpacks to 12 MB.
 func times(ctx context.Context, c *nodes) (string, error) {
 	const topic, size, clients, rounds = "packed", 12_000_000, 50, 2
 	addr, led, err := c.make(ctx, topic)
@@ -125,7 +126,8 @@ func times(ctx context.Context, c *nodes) (string, error) {
 	return fmt.Sprintf("%d clients, a batch of %d KB that unpacks to %d MB", clients, len(batch)>>10, size/1_000_000), err
 }
 
-// admin names as much as a node lets a request name: it begins with 8 MB, and asks for half as much until it is answered.
+// admin names as much as a node lets a request name. It begins with 8 MB, and asks for half as much
+// until it is answered.
 func admin(ctx context.Context, c *nodes) (string, error) {
 	const clients = 2
 	var notes []string

@@ -19,8 +19,8 @@ type Link struct {
 func init() { toxics.Register("link", new(Link)) }
 
 const (
-	// linkCatchesUp is how much of the time that nobody used may be used later: timers wake up a little late, and a link
-	// that forgot that would be narrower than its rate.
+	// linkCatchesUp is how much of the time that nobody used may be used later. Timers wake up a
+	// little late, and a link that forgot that would be narrower than its rate.
 	linkCatchesUp = 20 * time.Millisecond
 	// handOver bounds how long a chunk that is on its way may take when the toxic is taken away.
 	handOver = 5 * time.Second

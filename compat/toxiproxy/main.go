@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"runtime"
+	"runtime/debug"
 	"syscall"
 
 	"github.com/Shopify/toxiproxy/v2"
@@ -16,7 +18,16 @@ import (
 	"github.com/rs/zerolog/log"
 )
 
+// beModest takes less of processors that brokers and clients need as well. Each chunk passes through three goroutines, which
+// cost a quarter less where they need not wake each other on another processor. The garbage is chunks, and little else
+// is ever alive.
+func beModest() {
+	runtime.GOMAXPROCS(max(1, runtime.GOMAXPROCS(0)/2))
+	debug.SetGCPercent(800)
+}
+
 func main() {
+	beModest()
 	host := flag.String("host", "localhost", "where the API listens")
 	port := flag.String("port", "8474", "the API's port")
 	config := flag.String("config", "", "JSON file of the proxies that are there from the beginning")

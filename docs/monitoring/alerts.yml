@@ -69,6 +69,14 @@ groups:
           summary: "{{ $labels.instance }} fills its disk within a day"
           description: "That is if it grows as in the last six hours. Give it room, or delete records sooner (retention.ms, retention.bytes)."
 
+      - alert: LockstepDamagedFiles
+        expr: lockstep_damaged_segments > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has {{ $value }} damaged log files"
+          description: "No other node gives what is missing. See to it that all nodes run, with the same version, and look at this node's disk."
+
       - alert: LockstepRequestMemoryExhausted
         expr: lockstep_request_memory_bytes / lockstep_request_memory_limit_bytes >= 0.95
         for: 2m

@@ -36,6 +36,23 @@ tests:
               summary: "lockstep: most nodes are down"
               description: "Only 1 nodes answer. Clients cannot write until most nodes run: start them again."
 
+  - name: damaged files, of which some are mended
+    interval: 1m
+    input_series:
+      - series: 'lockstep_damaged_segments{job="lockstep", instance="a"}'
+        values: 0x9 1x80
+      - series: 'lockstep_damaged_segments{job="lockstep", instance="b"}'
+        values: 2x30 0x60
+    alert_rule_test:
+      - {eval_time: 50m, alertname: LockstepDamagedFiles}
+      - eval_time: 75m
+        alertname: LockstepDamagedFiles
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lockstep, instance: a}
+            exp_annotations:
+              summary: a has 1 damaged log files
+              description: No other node gives what is missing. See to it that all nodes run, with the same version, and look at this node's disk.
+
   - name: a shard without a leader, and one whose leader moves
     interval: 15s
     input_series:

@@ -68,7 +68,7 @@ func (r *Rules) Judge(p Principal, host string, operation kmsg.ACLOperation, res
 		return Unmentioned
 	}
 	r.once.Do(r.compile)
-	host, _, _ = strings.Cut(host, "%") // the zone of an address on one link
+	host = withoutZone(host)
 	verdict := Unmentioned
 	look := func(of pattern) bool {
 		by, mentioned := r.patterns[of]
@@ -103,6 +103,12 @@ func (r *Rules) Judge(p Principal, host string, operation kmsg.ACLOperation, res
 	return verdict
 }
 
+// withoutZone returns an address without the link that it is on, as in fe80::1%eth0.
+func withoutZone(host string) string {
+	host, _, _ = strings.Cut(host, "%")
+	return host
+}
+
 var everybody = Principal{userType, Wildcard}
 
 // covers reports whether the rule is about an operation. Who may read, write, delete or alter may also describe.
@@ -131,6 +137,7 @@ func (r rule) covers(host string, operation kmsg.ACLOperation) bool {
 // without an ACL.
 func (r *Rules) JudgeAny(p Principal, host string, operation kmsg.ACLOperation, resource kmsg.ACLResourceType) Verdict {
 	r.once.Do(r.compile)
+	host = withoutZone(host)
 	var allowed, denied []pattern
 	for of, by := range r.patterns {
 		if of.resource != resource {

@@ -128,6 +128,10 @@ func TestJudgeAny(t *testing.T) {
 			t.Errorf("%s: %d, want %d", test.acls, got, test.want)
 		}
 	}
+	link := rulesOf(t, "ALLOW WRITE TOPIC LITERAL a User:alice fe80::1")
+	if link.JudgeAny(User("alice"), "fe80::1%eth0", kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic) != Allowed {
+		t.Error("an address on one link is not the one that the ACL names")
+	}
 }
 
 func TestFilter(t *testing.T) {

@@ -338,8 +338,8 @@ func (n *node) unheard(reachable bool) {
 	}
 }
 
-// TestTopicNotHeardOfYet: whoever names a topic that was made through another node is
-// answered as there, or told to come again, but never that there is none.
+// TestTopicNotHeardOfYet: whoever names a topic that was made through another node is answered as
+// there, or told to come again. It is never told that there is none.
 func TestTopicNotHeardOfYet(t *testing.T) {
 	for name, c := range map[string]struct {
 		ask  func(n *node) int16

@@ -15,8 +15,9 @@ const currentTime = time.Second
 // ErrNotCurrent is an error of Start. It ends the connection: the client turns to another node, or comes again.
 var ErrNotCurrent = errors.New("this node was just started, and does not know yet who may do what: only super users get in")
 
-// admit does what is the same for all requests where rights count: it waits until this node knows them, and judges requests that are
-// about the cluster as a whole. It returns the answer for who lacks the right. An error ends the connection.
+// admit does what is the same for all requests where rights count. It waits until this node knows
+// them, and judges requests that are about the cluster as a whole. It returns the answer for who
+// lacks the right. An error ends the connection.
 func (a *API) admit(ctx context.Context, req *Request) (refusal kmsg.Response, err error) {
 	r, n := a.rights, req.entry.needs
 	if r == nil || n.nothing {
@@ -33,8 +34,8 @@ func (a *API) admit(ctx context.Context, req *Request) (refusal kmsg.Response, e
 		return nil, nil
 	}
 	resp := req.Body.ResponseKind()
-	if !hasError(resp) {
-		return nil, nil // each part of the answer has its own: the handler judges
+	if req.entry.judges || !hasError(resp) {
+		return nil, nil // each part of the answer has its own error
 	}
 	if err := a.mayCluster(req); err != nil {
 		setError(resp, a.code(req, err), message(err))

@@ -104,6 +104,9 @@ func (a *API) alterTopic(ctx context.Context, t *controller.Topic, changes map[s
 	return a.cluster.AlterConfigs(ctx, t.Name, parsed, replace)
 }
 
+// loggersFixed says how to change what a broker logs.
+const loggersFixed = "brokers take what they log from --log when they start"
+
 // fixedConfigs answers changes of a resource that is no topic. Nothing is ever set there, so a
 // reset changes nothing, whatever the config is called. Kafka's tools rely on it:
 // kafka-reassign-partitions resets the brokers' throttles when it has finished.
@@ -116,7 +119,7 @@ func (a *API) fixedConfigs(req *Request, r configResource, changes map[string]*s
 		}
 		why = "brokers take theirs from flags or the environment when they start"
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		why = "brokers take what they log from --log when they start"
+		why = loggersFixed
 	case kmsg.ConfigResourceTypeClientMetrics:
 		why = "clients' metrics are not collected"
 	case kmsg.ConfigResourceTypeGroupConfig:

@@ -102,8 +102,8 @@ func TestAlterConfigs(t *testing.T) {
 	}
 }
 
-// TestConfigsOfOtherResources: nothing can be set but for topics, and what is not set can be
-// reset, whatever it is called, as Apache Kafka's tools do it.
+// TestConfigsOfOtherResources: nothing can be set but for topics. What is not set can be reset,
+// whatever it is called, as Apache Kafka's tools do it.
 func TestConfigsOfOtherResources(t *testing.T) {
 	type resource = kmsg.IncrementalAlterConfigsRequestResource
 	const broker, logger, metrics, group = kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig

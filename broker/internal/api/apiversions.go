@@ -11,10 +11,10 @@ import (
 
 // ApiVersions (key 18), versions 0 to 4.
 //
-// The answer is the registry. A client may speak a newer version than 4, and
-// cannot know before it has asked: such a request is answered in version 0 with
-// UNSUPPORTED_VERSION and the range of this API alone, and the client asks
-// again (KIP-511). The header of the response is the old one in all versions.
+// The answer is the registry. A client may speak a newer version than 4, and cannot know before it
+// has asked. Such a request is answered in version 0, with UNSUPPORTED_VERSION and the range of
+// this API alone. Then the client asks again (KIP-511). The header of the response is the old one
+// in all versions.
 //
 // Version 3 is flexible, and brings the client's software name and version;
 // version 4 changes nothing for brokers without features of minimum version 0.

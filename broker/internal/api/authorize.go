@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"log/slog"
 	"strings"
 	"sync"
@@ -14,8 +15,8 @@ import (
 	"lockstep/broker/internal/metrics"
 )
 
-// needs says which rights an API asks for: an operation on the cluster, and on each topic, group and transactional id
-// that a request names; 0 for none. Each API registers its own.
+// needs says which rights an API asks for. That is an operation on the cluster, and on each topic,
+// group and transactional id that a request names. 0 is none. Each API registers its own.
 type needs struct {
 	cluster, topic, group, transaction kmsg.ACLOperation
 
@@ -182,11 +183,31 @@ func (a *API) mayCreate(req *Request, name string) error {
 }
 
 // mayProduce is may for an idempotent producer, which has yet to say where it writes: any topic that it may write to will do.
-func (a *API) mayProduce(req *Request) error {
-	if a.has(req, toWriteIdempotently, kmsg.ACLResourceTypeCluster, access.Cluster) || a.rights.anywhere(req, toWrite, kmsg.ACLResourceTypeTopic) {
+func (a *API) mayProduce(ctx context.Context, req *Request) error {
+	may := func() bool {
+		return a.has(req, toWriteIdempotently, kmsg.ACLResourceTypeCluster, access.Cluster) || a.rights.anywhere(req, toWrite, kmsg.ACLResourceTypeTopic)
+	}
+	if may() {
+		return nil
+	}
+	if a.hear(ctx, req, toWriteIdempotently, kmsg.ACLResourceTypeCluster, access.Cluster); may() {
 		return nil
 	}
 	return a.mayCluster(req)
+}
+
+// hear has this node know the newest ACLs before a client is refused something for the first time in a while. Another node
+// may just have added the right, and clients take a refusal for final. It is for what they ask first.
+func (a *API) hear(ctx context.Context, req *Request, o kmsg.ACLOperation, resource kmsg.ACLResourceType, names ...string) {
+	if a.rights == nil {
+		return
+	}
+	for _, name := range names {
+		if !a.rights.allow(req, o, resource, name) && !a.rights.toldLately(question{req.Principal, o, resource, name}) {
+			a.catchUp(ctx, req)
+			return
+		}
+	}
 }
 
 // anywhere reports whether the client of req may do something with any resource of a type.
@@ -225,7 +246,11 @@ func (r *rights) refuse(req *Request, q question) error {
 		r.metrics.WouldRefuse.Inc()
 	}
 	if r.tell(q) {
-		r.log.Info(says, "principal", q.who.String(), "host", req.Host, "listener", req.ListenerName, "operation", q.operation.String(), "resource", as.name+":"+q.name)
+		operation, resource := q.operation, as.name+":"+q.name
+		if operation == toWriteIdempotently { // what a producer needs anyway will do
+			operation, resource = toWrite, "any Topic"
+		}
+		r.log.Info(says, "principal", q.who.String(), "host", req.Host, "listener", req.ListenerName, "operation", operation.String(), "resource", resource)
 	}
 	if tells {
 		return nil
@@ -235,6 +260,13 @@ func (r *rights) refuse(req *Request, q question) error {
 
 // tellAgain is the time from one line about the same refusal to the next: refused clients try again and again.
 const tellAgain = 10 * time.Second
+
+// toldLately reports whether a refusal would not be logged again.
+func (r *rights) toldLately(q question) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Since(r.told[q]) < tellAgain
+}
 
 // tell reports whether a refusal is to be logged.
 func (r *rights) tell(q question) bool {

@@ -223,7 +223,7 @@ func TestOnlyTells(t *testing.T) {
 	create.Version, create.Topics = 7, []kmsg.CreateTopicsRequestTopic{{Topic: "new", NumPartitions: -1, ReplicationFactor: -1}}
 	askFor[*kmsg.CreateTopicsResponse](n, Normal, create)
 	askFor[*kmsg.InitProducerIDResponse](n, Normal, kmsg.NewPtrInitProducerIDRequest())
-	for _, also := range []string{"operation=CREATE resource=Topic:new", "operation=IDEMPOTENT_WRITE resource=Cluster:kafka-cluster"} {
+	for _, also := range []string{"operation=CREATE resource=Topic:new", `operation=WRITE resource="any Topic"`} {
 		if !strings.Contains(log.String(), also) {
 			t.Errorf("%s\nhas no %s", &log, also)
 		}

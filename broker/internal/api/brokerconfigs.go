@@ -10,7 +10,7 @@ import (
 
 	"lockstep/broker/internal/config"
 	"lockstep/broker/internal/group"
-	"lockstep/broker/internal/partition"
+	"lockstep/broker/internal/transaction"
 )
 
 // brokerConfig is a setting of a node by Kafka's name for it. None can be changed while the node runs.
@@ -44,9 +44,8 @@ var brokerConfigs = withSettings([]brokerConfig{
 	{"offset.metadata.max.bytes", kmsg.ConfigTypeInt, fixed(integer(group.MaxOffsetMetadata)), "The longest metadata that is kept with a committed offset."},
 	{"offsets.retention.check.interval.ms", kmsg.ConfigTypeLong, fixed(milliseconds(group.ExpireEvery)), "How often committed offsets that may go are looked for."},
 	{"process.roles", kmsg.ConfigTypeList, fixed("broker,controller"), "Every node is both."},
-	{"producer.id.expiration.ms", kmsg.ConfigTypeInt, fixed(integer(partition.ProducerExpiry)), "How long a silent producer's sequence numbers are remembered."},
 	{"remote.log.storage.system.enable", kmsg.ConfigTypeBoolean, fixed("false"), "There is no tiered storage."},
-	{"security.inter.broker.protocol", kmsg.ConfigTypeString, fixed("PLAINTEXT"), "Nodes do not encrypt what they tell each other."},
+	{"transaction.max.timeout.ms", kmsg.ConfigTypeInt, fixed(milliseconds(transaction.DefaultMaxTimeout)), "The longest time-out of a transaction that a producer may ask for."},
 	{"lockstep.group.max.bytes", kmsg.ConfigTypeInt, func(c *config.Config) string { return integer(c.MaxMessageBytes) }, "The largest consumer group, in bytes, with its members' subscriptions and assignments. The SyncGroup of a larger one gets UNKNOWN_SERVER_ERROR."},
 	{"lockstep.groups.max.bytes", kmsg.ConfigTypeLong, func(c *config.Config) string { return integer(c.GroupMemory()) }, "Memory for all consumer groups with their offsets, in bytes, about. When it is used up, no new group and no offset of another partition is taken. 0: no limit."},
 	{otherRequestsConfig, kmsg.ConfigTypeInt, func(c *config.Config) string { return integer(min(c.MaxRequestBytes, config.MaxOtherRequestBytes)) }, "The largest request that writes no records, in bytes. The connection of a larger one is closed."},

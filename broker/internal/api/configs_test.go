@@ -2,6 +2,7 @@ package api
 
 import (
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -112,6 +113,9 @@ func TestDescribeConfigs(t *testing.T) {
 		if got := describe(n, c.kind, c.name); got.ErrorCode != c.want || len(got.Configs) != 0 {
 			t.Errorf("%s: %+v", what, got)
 		}
+	}
+	if got := describe(n, kmsg.ConfigResourceTypeBrokerLogger, "1"); got.ErrorMessage == nil || !strings.Contains(*got.ErrorMessage, "from --log") {
+		t.Errorf("a broker's loggers: %+v", got)
 	}
 }
 

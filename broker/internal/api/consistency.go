@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// A linearizable read sees every write that was acknowledged, anywhere, before
-// it was asked for. The replica that answers, leader or follower, gets the
-// shard's read index first, which the leader verifies with a majority, and has
-// applied it before it looks (shard.ReadIndex). One that cannot get it answers
-// NOT_LEADER_OR_FOLLOWER: nothing, rather than what may be old.
+// A linearizable read sees every write that was acknowledged, anywhere, before it was asked for.
+// The replica that answers, leader or follower, gets the shard's read index first
+// (shard.ReadIndex). The leader verifies it with a majority. The replica looks only when it has
+// applied everything up to there. One that cannot get it answers NOT_LEADER_OR_FOLLOWER: nothing,
+// rather than what may be old.
 
 // shortestConfirm is how long confirming may take at least, however soon the
 // client wants an answer.

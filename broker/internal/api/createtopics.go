@@ -15,14 +15,13 @@ import (
 
 // CreateTopics (key 19), versions 2 to 7.
 //
-// Any node answers. Every partition is replicated on all nodes of its shard, so
-// a smaller replication factor is granted and shown as what it is, a larger one
-// than there are nodes is INVALID_REPLICATION_FACTOR. Of replicas that are assigned
-// by hand the first leads (assignments.go). Partitions or replicas -1 are the
-// defaults.
-// Configs are checked (configs.go): INVALID_CONFIG. Internal topics (internaltopics.go)
-// are INVALID_REQUEST. But a topic that exists is TOPIC_ALREADY_EXISTS, whatever else
-// is wrong with the request. The end of one that is being deleted is waited for.
+// Any node answers. Every partition is replicated on all nodes of its shard. So a smaller
+// replication factor is granted, and shown as what it is. A larger one than there are nodes is
+// INVALID_REPLICATION_FACTOR. Of replicas that are assigned by hand the first leads
+// (assignments.go). Partitions or replicas -1 are the defaults. Configs are checked (configs.go):
+// INVALID_CONFIG. Internal topics (internaltopics.go) are INVALID_REQUEST. But a topic that exists
+// is TOPIC_ALREADY_EXISTS, whatever else is wrong with the request. The end of one that is being
+// deleted is waited for.
 //
 // Version 5 brings the new topic's configs in the answer, 7 its id.
 func init() {
@@ -37,7 +36,7 @@ func (a *API) createTopics(ctx context.Context, req *Request, body *kmsg.CreateT
 	}
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(body.Topics))
 	// If that fails, what this node knows has to do.
-	renew := sync.OnceFunc(func() { _ = a.finder(ctx, req, errUnheard).renew() })
+	renew := sync.OnceFunc(func() { a.catchUp(ctx, req) })
 	var creating errgroup.Group
 	creating.SetLimit(changesAtOnce)
 	for i, t := range body.Topics {
@@ -58,8 +57,8 @@ func (a *API) createTopics(ctx context.Context, req *Request, body *kmsg.CreateT
 	return resp
 }
 
-// changesAtOnce is how many topics of a request are created at the same time: each
-// waits for a commit, and commits that wait together are one.
+// changesAtOnce is how many topics of a request are created at the same time. Each waits for a
+// commit, and commits that wait together are one.
 const changesAtOnce = 64
 
 // created is what came of one topic.
@@ -79,7 +78,7 @@ func (a *API) created(req *Request, name string, made *controller.Topic, err err
 }
 
 // createWhenFree creates a topic. If one of that name is being deleted, it waits until the name is
-// free: tools that hear TOPIC_ALREADY_EXISTS go on, and would find no topic.
+// free. Tools that hear TOPIC_ALREADY_EXISTS go on, and would find no topic.
 func (a *API) createWhenFree(ctx context.Context, t kmsg.CreateTopicsRequestTopic, validateOnly bool) (*controller.Topic, error) {
 	for {
 		made, err := a.createTopic(ctx, t, validateOnly)

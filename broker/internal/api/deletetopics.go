@@ -33,7 +33,12 @@ func (a *API) deleteTopics(ctx context.Context, req *Request, body *kmsg.DeleteT
 	}
 	topics, errs := make([]*controller.Topic, len(wanted)), make([]error, len(wanted))
 	find, times := a.finder(ctx, req, errUnheard), map[partition.TopicID]int{}
+	// A node that has not heard of a topic's new life would delete the old one, and could take that for done: see Controller.DeleteTopics.
+	stale := find.renew()
 	for i, w := range wanted {
+		if errs[i] = stale; stale != nil {
+			continue
+		}
 		if topics[i], errs[i] = topicToDelete(find, w); errs[i] == nil {
 			times[topics[i].ID]++
 		}
@@ -61,8 +66,8 @@ func (a *API) deleteTopics(ctx context.Context, req *Request, body *kmsg.DeleteT
 	return resp
 }
 
-// beginDeletion begins to delete the topics that have no error yet. The name that the client gave may
-// have gone to a new topic of which this node had not heard: then that is the one to delete.
+// beginDeletion begins to delete the topics that have no error yet. The name that the client gave
+// may have gone to a new topic of which this node had not heard. Then that is the one to delete.
 func (a *API) beginDeletion(ctx context.Context, wanted []kmsg.DeleteTopicsRequestTopic, topics []*controller.Topic, errs []error) {
 	var left []int
 	for i := range wanted {

@@ -26,7 +26,7 @@ type Deps struct {
 	// AskTransaction asks another node by rafttransport.ServiceTransactions.
 	AskTransaction func(ctx context.Context, node int32, question []byte) ([]byte, error)
 	// Forward sends a whole Kafka request (header and body, without the length prefix) to another
-	// node's handlers, and returns its response likewise. The request is answered there as on the
+	// node's handlers, and returns its response in the same form. The request is answered there as on the
 	// normal listener, with the rights of who has sent it here.
 	Forward func(ctx context.Context, node int32, from Caller, request []byte) ([]byte, error)
 	Metrics *metrics.Metrics

@@ -14,19 +14,20 @@ import (
 
 // DescribeClientQuotas (key 48), versions 0 to 1.
 //
-// Any node answers from its own copy. Without components all quotas are found. A strict request finds none that
+// Any node answers, with all changes that were made when it is asked. Without components all quotas are found. A strict request finds none that
 // has parts which it does not name.
 func init() {
 	register(kmsg.NewPtrDescribeClientQuotasRequest, 0, 1, "Shows the quotas of users and client ids.", needs{cluster: toDescribeConfigs}, later((*API).describeClientQuotas))
 }
 
-func (a *API) describeClientQuotas(_ context.Context, req *Request, body *kmsg.DescribeClientQuotasRequest) kmsg.Response {
+func (a *API) describeClientQuotas(ctx context.Context, req *Request, body *kmsg.DescribeClientQuotasRequest) kmsg.Response {
 	resp := body.ResponseKind().(*kmsg.DescribeClientQuotasResponse)
 	matches, err := quotaFilter(body)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = a.code(req, err), message(err)
 		return resp // nil entries are for errors
 	}
+	a.catchUp(ctx, req)
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
 	for _, q := range a.cluster.Quotas().All() {
 		if matches(q.Target) {

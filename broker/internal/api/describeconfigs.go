@@ -55,6 +55,8 @@ func (a *API) describeResource(ctx context.Context, find *topicFinder, req *Requ
 		}
 		rr.Configs, err = a.describeBrokerConfigs(r.ResourceName)
 	case kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		err = fmt.Errorf("%s: %w", loggersFixed, kerr.InvalidRequest)
 	default:
 		err = fmt.Errorf("resources of type %d have no configs here: %w", r.ResourceType, kerr.InvalidRequest)
 	}
@@ -74,6 +76,7 @@ func (a *API) describeResource(ctx context.Context, find *topicFinder, req *Requ
 }
 
 func (a *API) describeTopicConfigs(find *topicFinder, name string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	_ = find.renew() // what has just been changed by way of another node is shown; look returns the error where that matters
 	t, err := find.look(name)
 	if err != nil {
 		return nil, err

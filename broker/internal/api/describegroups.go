@@ -12,8 +12,8 @@ import (
 
 // DescribeGroups (key 15), versions 0 to 6.
 //
-// Members' metadata and assignments are shown while the group is stable. A
-// group that does not exist has the state Dead, and from version 6 on
+// Members' metadata is shown while the group is stable, and their assignments also while a rebalance waits
+// for members. A group that does not exist has the state Dead, and from version 6 on
 // GROUP_ID_NOT_FOUND with a message. Version 3 brings authorized operations, 4
 // instance ids.
 func init() {

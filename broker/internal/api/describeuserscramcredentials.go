@@ -12,16 +12,26 @@ import (
 
 // DescribeUserScramCredentials (key 50), version 0.
 //
-// Any node answers, with mechanisms and iterations only. Who asks for nobody hears of all users. A user that
+// Any node answers, with mechanisms and iterations only, and with all changes that were made when it is asked. Who asks for nobody hears of all users. A user that
 // there is not is RESOURCE_NOT_FOUND.
+//
+// Who may not ask hears that for each user, or for one without a name. librdkafka frees the text of an error for
+// the whole answer, which is not its own, and crashes.
 func init() {
-	register(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest, 0, 0, "Lists users who have passwords.", needs{cluster: toDescribe}, later((*API).describeUserSCRAMCredentials))
+	register(kmsg.NewPtrDescribeUserSCRAMCredentialsRequest, 0, 0, "Lists users who have passwords.", needs{cluster: toDescribe}, later((*API).describeUserSCRAMCredentials), judging())
 }
 
-func (a *API) describeUserSCRAMCredentials(_ context.Context, req *Request, body *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
+func (a *API) describeUserSCRAMCredentials(ctx context.Context, req *Request, body *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	resp := body.ResponseKind().(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	refused := a.mayCluster(req)
+	if refused == nil {
+		a.catchUp(ctx, req)
+	}
 	users := a.cluster.Users()
 	names := slices.Sorted(maps.Keys(users))
+	if refused != nil {
+		users, names = nil, []string{""}
+	}
 	if len(body.Users) > 0 {
 		names = nil
 		for _, u := range distinct(body.Users, func(u kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }) {
@@ -33,7 +43,7 @@ func (a *API) describeUserSCRAMCredentials(_ context.Context, req *Request, body
 		rr.User = name
 		user := users[name]
 		if user == nil {
-			err := fmt.Errorf("user %q has no credentials: %w", name, kerr.ResourceNotFound)
+			err := firstError(refused, fmt.Errorf("user %q has no credentials: %w", name, kerr.ResourceNotFound))
 			rr.ErrorCode, rr.ErrorMessage = a.code(req, err), message(err)
 		}
 		for _, number := range []int8{1, 2} {

@@ -2,9 +2,8 @@
 // response. Connections, frames and the order of responses are package
 // server's.
 //
-// Read registry.go first, then request.go, then the file of the API you are
-// after; there is one for each API key, which opens with the versions served
-// and what is answered, and registers itself:
+// Read registry.go first, then request.go, then the file of the API you are after. There is one for
+// each API key. It opens with the versions served and what is answered, and registers itself:
 //
 //	func init() { register(kmsg.NewPtrDescribeClusterRequest, 0, 2, "Lists the nodes, also dead ones.", anybody, later((*API).describeCluster)) }
 //
@@ -18,38 +17,35 @@
 //
 // # Two steps
 //
-// Clients pipeline: they send requests before earlier ones are answered, and
-// expect the answers in order. So a handler has two steps. Its start runs on
-// the connection's reader, in the order of the requests, and must not block;
-// the Wait it returns runs on the connection's writer, in the same order, and
-// may. A handler for which only the answers' order matters puts everything
-// into the second step, with later; Produce, for one, hands its batches to the
-// shards in the first, so that batches pipelined on one connection keep their
-// order and are replicated together. Batches that cannot be handed over without a
-// wait stand in line for it (produce_order.go).
+// Clients pipeline: they send requests before earlier ones are answered, and expect the answers in
+// order. So a handler has two steps, which both run in the order of the requests. Its start runs on
+// the connection's reader, and must not block. The Wait it returns runs on the connection's writer,
+// and may. A handler for which only the answers' order matters puts everything into the second
+// step, with later. Produce hands its batches to the shards in the first step. So batches pipelined
+// on one connection keep their order and are replicated together. Batches that cannot be handed
+// over without a wait stand in line for it (produce_order.go).
 //
-// The ctx of a request ends when its connection closes or the node stops; a
-// Wait must then return soon, and what it returns is not sent. It also ends at the
-// request's deadline, which counts from the arrival (Request.bounded): all waits for other
-// nodes are bounded by it.
+// The ctx of a request ends when its connection closes or the node stops. A Wait must then return
+// soon, and what it returns is not sent. It also ends at the request's deadline, which counts from
+// the arrival (Request.bounded): all waits for other nodes are bounded by it.
 //
 // # Listeners
 //
-// Request.Listener says where a request came in. On Local, this node passes
-// itself off as the leader of every partition and the coordinator of every
-// group: whatever only another node can do is forwarded to it (API.forwardTo),
-// where it is answered as on Peer. Handlers treat Peer as Normal.
+// Request.Listener says where a request came in. On Local, this node passes itself off as the
+// leader of every partition and the coordinator of every group. It forwards what only another node
+// can do (API.forwardTo), which answers as on Peer. Handlers treat Peer as Normal.
 //
 // Request.ListenerName is the name that the operator gave the listener. Answers name brokers by
 // what they advertise for that name (endpoint), also where another node answers for this one.
 //
 // # Rights
 //
-// Each API registers which rights it needs (authorize.go). A handler gets topics from a topicFinder, and
-// coordinators from elsewhere or coordinated: these judge whether the client may have what it names. What is only about the
-// cluster is judged before the handler is called (admit.go), unless each part of the answer has an error of its
-// own. Then the handler calls mayCluster. TestEveryAPIAsksForRights (node/rights_test.go) asks every API as
-// somebody without rights.
+// Each API registers which rights it needs (authorize.go). A handler gets topics from a
+// topicFinder, and coordinators from elsewhere or coordinated: these judge whether the client may
+// have what it names. What is only about the cluster is judged before the handler is called
+// (admit.go). Where each part of the answer has an error of its own, the handler calls mayCluster
+// instead. TestEveryAPIAsksForRights (node/rights_test.go) asks every API as somebody without
+// rights.
 //
 // # Errors
 //

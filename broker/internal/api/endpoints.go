@@ -32,7 +32,7 @@ type leaderSet map[int32]struct{}
 func (s leaderSet) add(node int32) { s[node] = struct{}{} }
 
 // endpointsOf returns the alive brokers of the set, with the address that the client of req dials
-// as Client; none on the local-read listener, whose clients know of no other node.
+// as Client. It returns none on the local-read listener, whose clients know of no other node.
 func (a *API) endpointsOf(s leaderSet, req *Request) []controller.Broker {
 	if req.Listener == Local {
 		return nil

@@ -17,26 +17,28 @@ import (
 
 // Fetch (key 1), versions 4 to 17.
 //
-// Any replica answers; how, is decided for each partition by package routing
-// from what this node knows. The request is answered as soon
-// as one partition has something to say at once (an error, a replica to go to
-// instead), or all together have min_bytes; else it is parked until its
-// partitions change or max_wait ends. What a follower waits for is its own high
+// Any replica answers; how, is decided for each partition by package routing from what this node
+// knows. The request is answered as soon as one partition has something to say at once, or all
+// together have min_bytes. Such are an error, and a replica to go to instead. Else it is parked
+// until its partitions change or max_wait ends. What a follower waits for is its own high
 // watermark.
 //
-// Batches are sent whole, with the producer's bytes, from the one that contains
-// the offset on; never above the high watermark. Clients that read committed transactions only get
-// none above the last stable offset, and the aborted transactions that have records in the answer:
-// they pass over these. The first batch of an answer is sent even if it is larger than the limits allow.
+// Batches are sent whole, with the producer's bytes, from the one that contains the offset on;
+// never above the high watermark. Clients that read committed transactions only get none above the
+// last stable offset. They are told of the aborted transactions that have records in the answer,
+// and pass over these. The first batch of an answer is sent even if it is larger than the limits
+// allow.
 //
-// Versions before 4 could not carry the stored format: every partition is
-// answered with UNSUPPORTED_VERSION. 5 adds the log start offset; 7 incremental
-// sessions (fetch_session.go); 9 the leader epoch that the client knows
-// (KIP-320); 10 nothing, but its clients know zstd (as with Apache Kafka 4, older ones get
-// zstd batches too); 11 the client's rack and the preferred replica (KIP-392);
-// 12 is flexible, and names the current leader and diverging epochs in tags; 13
-// has topic ids instead of names; 16 brings the endpoints of the leaders named
-// (KIP-951).
+// Versions before 4 could not carry the stored format: every partition is answered with
+// UNSUPPORTED_VERSION. Later versions bring:
+//   - 5: the log start offset
+//   - 7: incremental sessions (fetch_session.go)
+//   - 9: the leader epoch that the client knows (KIP-320)
+//   - 10: nothing, but its clients know zstd (as with Apache Kafka 4, older ones get it, too)
+//   - 11: the client's rack and the preferred replica (KIP-392)
+//   - 12: flexible encoding, with the current leader and diverging epochs in tags
+//   - 13: topic ids instead of names
+//   - 16: the endpoints of the leaders named (KIP-951)
 func init() {
 	register(kmsg.NewPtrFetchRequest, 4, 17, "Reads records, from followers too (KIP-392).", needs{topic: toRead}, (*API).startFetch, refuseWith((*API).refuseFetch))
 }
@@ -82,7 +84,7 @@ type statusOf struct {
 type fetched struct {
 	want  *wanted
 	where place        // shard is nil if there is no such partition
-	log   partitionLog // likewise
+	log   partitionLog // the same
 	err   error        // why there is none, or none that can be answered from
 
 	choice routing.Choice // of a follower
@@ -105,7 +107,7 @@ type reply struct {
 	records  partition.Records // of resp
 }
 
-// replies holds replies between uses: a request makes them anew each time that it is looked at.
+// replies holds replies between uses: a request makes them again each time that it is looked at.
 var replies = sync.Pool{New: func() any { return &reply{} }}
 
 // release lets go of all answers, and of their records.

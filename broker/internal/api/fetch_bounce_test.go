@@ -71,10 +71,13 @@ func (b *bouncing) mostIn(window time.Duration) (most int) {
 	return most
 }
 
-// TestRedirectsPerSecond counts how often, in the worst case, a reader is sent
-// to and fro in two minutes: at most, in any second and in any minute. It must
-// get on all the time, and be on the follower at the end of those that heal.
+// TestRedirectsPerSecond counts how often, in the worst case, a reader is sent to and fro in two
+// minutes. It tells the most in any second and in any minute. It must get on all the time, and be
+// on the follower at the end of those that heal.
 func TestRedirectsPerSecond(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes thousands of steps in one goroutine")
+	}
 	lags := func(n *node, entries uint64) {
 		n.shard.become(func(st *shard.Status) { st.LagEntries = entries })
 	}

@@ -13,15 +13,18 @@ import (
 // TestEncodeStreamed: what is sent in pieces is what kmsg would have sent as a
 // whole, in every version.
 func TestEncodeStreamed(t *testing.T) {
+	source := rand.NewChaCha8([32]byte{})
 	random := func(n int) []byte {
 		b := make([]byte, n)
-		for i := range b {
-			b[i] = byte(rand.Uint32())
-		}
+		source.Read(b)
 		return b
 	}
+	rounds := 20
+	if testing.Short() {
+		rounds = 4 // one of each size
+	}
 	for version := int16(4); version <= 17; version++ {
-		for round := range 20 {
+		for round := range rounds {
 			whole := kmsg.NewPtrFetchResponse()
 			whole.Version, whole.ThrottleMillis, whole.SessionID, whole.ErrorCode = version, 3, 77, 0
 			if version >= 16 && round%2 == 0 {

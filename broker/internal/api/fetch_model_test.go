@@ -22,7 +22,11 @@ import (
 // TestIdleOrNot plays random histories on two nodes. On one of them every request looks at
 // all partitions of its session. Both must give the same answers at the same time.
 func TestIdleOrNot(t *testing.T) {
-	const seeds, steps = 100, 120
+	const steps = 120
+	seeds := 100
+	if testing.Short() {
+		seeds = 20
+	}
 	idle := 0
 	for seed := range uint64(seeds) {
 		synctest.Test(t, func(t *testing.T) {
@@ -94,8 +98,8 @@ func (h *history) both(what string, do func(n *node, shards []*fakeShard)) {
 	}
 }
 
-// rest lets all requests end. One that waits while topics change looks up those of its
-// partitions anew that were idle, and goes on with what it knows of the others.
+// rest lets all requests end. One that waits while topics change looks up those of its partitions
+// again that were idle. It goes on with what it knows of the others.
 func (h *history) rest() {
 	time.Sleep(time.Minute)
 	synctest.Wait()
@@ -233,7 +237,7 @@ func (s *twinSession) name(t *controller.Topic, p int32) partitionName {
 	return partitionName{topic: t.Name, partition: p}
 }
 
-// request names what the client has to say anew, and sometimes more.
+// request names what the client has to say again, and sometimes more.
 func (h *history) request(s *twinSession) *kmsg.FetchRequest {
 	if topic := h.someTopic(); topic != nil && h.rng.IntN(8) == 0 {
 		at := position{offset: int64(h.rng.IntN(12)), maxBytes: 1 << 20, epoch: int32(h.rng.IntN(9)) - 1, lastFetched: -1}
@@ -339,8 +343,8 @@ func (h *history) compare() {
 	})
 }
 
-// withoutChance takes out of an answer what may differ: the session's id, and where the log of a
-// partition began whose topic was deleted while the request waited.
+// withoutChance takes out of an answer what may differ. That is the session's id, and where the log
+// of a partition began whose topic was deleted while the request waited.
 func withoutChance(r *kmsg.FetchResponse) {
 	r.SessionID = 0
 	for _, t := range r.Topics {

@@ -89,6 +89,9 @@ func TestRedirectBalances(t *testing.T) {
 // TestRedirectBounded plays consumers that come back from the follower, and
 // counts how often they are sent there in two minutes.
 func TestRedirectBounded(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes thousands of steps in one goroutine")
+	}
 	for _, c := range []struct {
 		name     string
 		visit    time.Duration // at the follower

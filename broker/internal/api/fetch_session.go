@@ -12,12 +12,11 @@ import (
 	"lockstep/broker/internal/partition"
 )
 
-// Incremental fetch sessions (KIP-227): a client names its partitions once and
-// afterwards only what changes; an answer within a session leaves out the
-// partitions that have nothing new. A session belongs to no connection: its id
-// is all a client needs to go on. The client counts its requests in the
-// session's epoch, so that both sides notice when one of them has missed
-// something; then the client begins a new session.
+// Incremental fetch sessions (KIP-227): a client names its partitions once, and afterwards only
+// what changes. An answer within a session leaves out the partitions that have nothing new. A
+// session belongs to no connection: its id is all a client needs to go on. The client counts its
+// requests in the session's epoch, so that both sides notice when one of them has missed something.
+// Then the client begins a new session.
 
 const (
 	maxSessions = 1000
@@ -93,9 +92,9 @@ type sessions struct {
 
 func newSessions() *sessions { return &sessions{byID: map[int32]*session{}, max: maxSessions} }
 
-// open decides what a request fetches: the partitions, the session that the
-// answer belongs to (nil: none) and whether the answer may leave out what has
-// not changed. The error is the whole answer's.
+// open decides what a request fetches. It returns the partitions, the session that the answer
+// belongs to (nil: none), and whether the answer may leave out what has not changed. The error is
+// the whole answer's.
 func (c *sessions) open(body *kmsg.FetchRequest, now time.Time) (l *watchlist, s *session, incremental bool, err error) {
 	if body.Version < 7 || body.SessionEpoch == finalEpoch || body.SessionEpoch == initialEpoch {
 		l = newWatchlist(wantedIn(body))
@@ -186,9 +185,9 @@ func (s *session) end() {
 	}
 }
 
-// next applies a request to the session and returns the list that it works on. A client
-// that gives up waiting for an answer may go on with the session while the old request
-// still runs; that one keeps its list to itself then.
+// next applies a request to the session and returns the list that it works on. A client that gives
+// up waiting for an answer may go on with the session while the old request still runs. That
+// request keeps its list to itself then.
 func (s *session) next(body *kmsg.FetchRequest) (*watchlist, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

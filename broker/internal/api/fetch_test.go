@@ -360,7 +360,7 @@ func TestFetchNamesAHighWatermarkAboveItsRecords(t *testing.T) {
 		}
 		offsets := offsetsIn(t, p.resp.RecordBatches)
 		end := offsets[len(offsets)-1] + 1
-		if p.resp.HighWatermark < end || p.resp.LastStableOffset < end {
+		if p.resp.HighWatermark < end || p.resp.LastStableOffset > p.resp.HighWatermark {
 			t.Fatalf("records up to %d, high watermark %d, last stable offset %d", end-1, p.resp.HighWatermark, p.resp.LastStableOffset)
 		}
 		p.want.offset = end

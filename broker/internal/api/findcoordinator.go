@@ -10,28 +10,37 @@ import (
 
 // FindCoordinator (key 10), versions 0 to 6.
 //
-// A group's coordinator is the leader of the group's shard, as far as this node
-// knows: COORDINATOR_NOT_AVAILABLE while it knows none, or knows it to be dead. (A node
-// that is cut off names who led last: see routing.Router.Leader.)
-// On the local-read listener it is this node, which forwards.
+// A group's coordinator is the leader of the group's shard, as far as this node knows. The answer
+// is COORDINATOR_NOT_AVAILABLE while it knows none, or knows it to be dead. (A node that is cut off
+// names who led last: see routing.Router.Leader.) On the local-read listener it is this node, which
+// forwards.
 //
 // So it is with the coordinator of a transactional id.
 //
-// There are no coordinators of share groups, and none of transactions while a node of the cluster does not know them:
-// UNSUPPORTED_VERSION, which most clients report instead of trying again. librdkafka, whose newest version is 2, tries
-// again until the application gives up, but not after TRANSACTIONAL_ID_AUTHORIZATION_FAILED.
-// So that is what old versions are told, with the true reason as the message.
+// There are no coordinators of share groups, and none of transactions while a node of the cluster
+// does not know them. The answer is UNSUPPORTED_VERSION, which most clients report instead of
+// trying again. librdkafka, whose newest version is 2, tries again until the application gives up,
+// but not after TRANSACTIONAL_ID_AUTHORIZATION_FAILED. So that is what old versions are told, with
+// the true reason as the message.
 //
 // Version 1 brings types and messages, 4 many keys in one request; 5 and 6 only
 // allow more in transactions and for share groups.
 func init() {
-	register(kmsg.NewPtrFindCoordinatorRequest, 0, 6, "Names the node that coordinates a group, or a transactional id.", needs{group: toDescribe}, later(knowing((*API).findCoordinator)))
+	register(kmsg.NewPtrFindCoordinatorRequest, 0, 6, "Names the node that coordinates a group, or a transactional id.", needs{group: toDescribe, transaction: toDescribe}, later(knowing((*API).findCoordinator)))
 }
 
-func (a *API) findCoordinator(_ context.Context, req *Request, body *kmsg.FindCoordinatorRequest) kmsg.Response {
+func (a *API) findCoordinator(ctx context.Context, req *Request, body *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := body.ResponseKind().(*kmsg.FindCoordinatorResponse)
+	keys, resource := body.CoordinatorKeys, kmsg.ACLResourceTypeGroup
+	if body.Version < 4 {
+		keys = []string{body.CoordinatorKey}
+	}
+	if body.CoordinatorType == transactions {
+		resource = kmsg.ACLResourceTypeTransactionalId
+	}
+	a.hear(ctx, req, toDescribe, resource, keys...)
 	if body.Version >= 4 {
-		for _, key := range body.CoordinatorKeys {
+		for _, key := range keys {
 			resp.Coordinators = append(resp.Coordinators, a.findOne(req, body.CoordinatorType, key))
 		}
 		return resp

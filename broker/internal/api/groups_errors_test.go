@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestTransactionsAreRefused while a node may not know them: librdkafka, which asks in version 2 or below, gives up after this
-// error and no other that says as much; the message says why.
+// TestTransactionsAreRefused while a node may not know them. librdkafka, which asks in version 2 or
+// below, gives up after this error and no other that says as much. The message says why.
 func TestTransactionsAreRefused(t *testing.T) {
 	for version, want := range map[int16]*kerr.Error{1: kerr.TransactionalIDAuthorizationFailed, 2: kerr.TransactionalIDAuthorizationFailed, 3: kerr.UnsupportedVersion} {
 		req := kmsg.NewPtrFindCoordinatorRequest()

@@ -50,15 +50,19 @@ func tinyRecords(t *testing.T, n int) recordbatch.Batch {
 // TestProduceCountsRecords: a header cannot move the log's end by more than there is.
 func TestProduceCountsRecords(t *testing.T) {
 	n := newNode(t, asLeader)
-	for name, c := range map[string]struct {
+	type sent struct {
 		batch recordbatch.Batch
 		code  int16
-	}{
-		"as it says":                {tinyRecords(t, 1_000_000), 0},
-		"claims more":               {claims(tinyRecords(t, 1_000_000), 2_000_000), kerr.InvalidRecord.Code},
-		"claims all offsets":        {claims(compressed(t, stampedBatch(1, 2), kgo.ZstdCompression()), 1<<31-1), kerr.InvalidRecord.Code},
-		"inflates beyond the limit": {tinyRecords(t, maxInflated/7+1), kerr.InvalidRecord.Code},
-	} {
+	}
+	batches := map[string]sent{
+		"as it says":         {tinyRecords(t, 1_000_000), 0},
+		"claims more":        {claims(tinyRecords(t, 1_000_000), 2_000_000), kerr.InvalidRecord.Code},
+		"claims all offsets": {claims(compressed(t, stampedBatch(1, 2), kgo.ZstdCompression()), 1<<31-1), kerr.InvalidRecord.Code},
+	}
+	if !testing.Short() { // one goroutine looks at millions of records
+		batches["inflates beyond the limit"] = sent{tinyRecords(t, maxInflated/7+1), kerr.InvalidRecord.Code}
+	}
+	for name, c := range batches {
 		end := n.shard.Log(n.key(0)).HighWatermark()
 		began := time.Now()
 		req := produceOf(n, 12, c.batch)
@@ -76,6 +80,9 @@ func TestProduceCountsRecords(t *testing.T) {
 // TestTimestampsOfABomb: a batch that inflates to more than the limit is looked into as far as that, and
 // no further than its client waits.
 func TestTimestampsOfABomb(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes millions of records in one goroutine")
+	}
 	const looked = maxInflated / 7
 	b := tinyRecords(t, 3*looked)
 	got, ok, err := newUnpacker(0).firstSince(t.Context(), b, 2000, 0)
@@ -92,8 +99,8 @@ func TestTimestampsOfABomb(t *testing.T) {
 	}
 }
 
-// TestUnpackingHasItsMemory: a batch is not unpacked that needs more than a small node has for it, whatever
-// the codec, and those that fit wait for each other.
+// TestUnpackingHasItsMemory: a batch is not unpacked that needs more than a small node has for it,
+// whatever the codec. Those that fit wait for each other.
 func TestUnpackingHasItsMemory(t *testing.T) {
 	const n = 3 << 20
 	records := s2.EncodeSnappy(nil, bytes.Repeat([]byte{12, 0, 0, 0, 1, 1, 0}, n))

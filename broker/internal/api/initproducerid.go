@@ -13,14 +13,14 @@ import (
 
 // InitProducerId (key 22), versions 0 to 5.
 //
-// An idempotent producer gets an id that was never given before, with epoch 0;
-// an id and epoch that it already has (version 3) are not needed to renew them,
-// so they are ignored, as by Apache Kafka. Any node answers.
+// An idempotent producer gets an id that was never given before, with epoch 0. From version 3 on it
+// may name the id and epoch that it has. They are not needed to renew them, and ignored, as by
+// Apache Kafka. Any node answers.
 //
 // A transactional producer gets its transactional id's, with an epoch that fences all earlier ones. Its
 // coordinator answers. Version 4 knows PRODUCER_FENCED.
 func init() {
-	register(kmsg.NewPtrInitProducerIDRequest, 0, 5, "Gives idempotent and transactional producers their ids.", needs{cluster: toWriteIdempotently, topic: toWrite}, later((*API).initProducerID))
+	register(kmsg.NewPtrInitProducerIDRequest, 0, 5, "Gives idempotent and transactional producers their ids.", needs{cluster: toWriteIdempotently, topic: toWrite, transaction: toWrite}, later((*API).initProducerID))
 }
 
 func (a *API) initProducerID(ctx context.Context, req *Request, body *kmsg.InitProducerIDRequest) kmsg.Response {
@@ -40,7 +40,7 @@ func (a *API) initProducerID(ctx context.Context, req *Request, body *kmsg.InitP
 		resp.ErrorCode = a.code(req, asOlder(err, body.Version >= 4))
 		return resp
 	}
-	if err := a.mayProduce(req); err != nil {
+	if err := a.mayProduce(ctx, req); err != nil {
 		resp.ErrorCode = a.code(req, err)
 		return resp
 	}
@@ -53,8 +53,9 @@ func (a *API) initProducerID(ctx context.Context, req *Request, body *kmsg.InitP
 	return resp
 }
 
-// coordinated returns the answer of a transactional id's coordinator if that is another node, and the client uses the local-read
-// listener; nil and no error if this node is to answer. Whoever asks must have the right to write with the id.
+// coordinated returns the answer of a transactional id's coordinator if that is another node, and
+// the client uses the local-read listener. It returns nil and no error if this node is to answer.
+// Whoever asks must have the right to write with the id.
 func (a *API) coordinated(ctx context.Context, req *Request, id string, body kmsg.Request) (kmsg.Response, error) {
 	if id == "" {
 		return nil, fmt.Errorf("the transactional id is empty: %w", kerr.InvalidRequest)
@@ -62,6 +63,7 @@ func (a *API) coordinated(ctx context.Context, req *Request, id string, body kms
 	if err := a.transactional(); err != nil {
 		return nil, err
 	}
+	a.hear(ctx, req, toWrite, kmsg.ACLResourceTypeTransactionalId, id)
 	if err := a.may(req, toWrite, kmsg.ACLResourceTypeTransactionalId, id); err != nil || req.Listener != Local {
 		return nil, err
 	}

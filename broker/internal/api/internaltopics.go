@@ -8,8 +8,8 @@ import (
 )
 
 // internalTopics are those in which Apache Kafka keeps its own state. Here that lies elsewhere. A
-// topic of such a name would be empty, and tools that read it would find no groups and no error,
-// so clients cannot make one. Those that versions before this rule made are topics like others.
+// topic of such a name would be empty, and tools that read it would find no groups and no error. So
+// clients cannot make one. Those that versions before this rule made are topics like others.
 var internalTopics = []string{offsetsTopic, "__transaction_state", "__share_group_state", "__cluster_metadata"}
 
 const offsetsTopic = "__consumer_offsets"

@@ -13,11 +13,10 @@ import (
 // The answer waits until the rebalance has its members: at most the longest
 // rebalance timeout of a member.
 //
-// Version 1 brings the rebalance timeout (before, it is the session's); from 4
-// on a new member is first given its id, with MEMBER_ID_REQUIRED; 5 brings
-// static members; 7 the protocol type in the answer; 8 a reason, which is
-// logged; from 9 on a static leader that comes back can be told to skip the
-// assignment.
+// Version 1 brings the rebalance timeout (before, it is the session's). From 4 on a new member is
+// first given its id, with MEMBER_ID_REQUIRED. 5 brings static members, 7 the protocol type in the
+// answer, and 8 a reason, which is logged. From 9 on a static leader that comes back can be told to
+// skip the assignment.
 func init() {
 	register(kmsg.NewPtrJoinGroupRequest, 0, 9, "Joins a consumer group, also as a static member.", needs{group: toRead}, later((*API).joinGroup))
 }

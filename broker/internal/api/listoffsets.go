@@ -12,25 +12,30 @@ import (
 	"lockstep/broker/internal/shard"
 )
 
-// ListOffsets (key 2), versions 1 to 10.
+// ListOffsets (key 2), versions 1 to 11.
 //
-// The leader answers, and on the local-read listener any replica from what it
-// has; other followers answer NOT_LEADER_OR_FOLLOWER. A new leader that has not
-// applied everything of earlier epochs does not know the latest offset yet, nor
-// whether there is a record of some time: OFFSET_NOT_AVAILABLE (before version 5,
-// LEADER_NOT_AVAILABLE).
+// The leader answers, and on the local-read listener any replica from what it has; other followers
+// answer NOT_LEADER_OR_FOLLOWER. A new leader that has not applied everything of earlier epochs
+// does not know the latest offset yet. Nor does it know whether there is a record of some time. It
+// answers OFFSET_NOT_AVAILABLE (before version 5, LEADER_NOT_AVAILABLE).
 //
-// Besides a timestamp in milliseconds, which finds the first record that is not
-// older, clients ask for -1, the latest offset; -2, the log start; -3 (version 7), the record with the
-// largest timestamp; -4 (version 8), the log start on local disks, which is all
-// there is; and -5 (version 9), the latest offset in tiered storage, which is -1
-// for there is none. Version 4 brings leader epochs, 10 a timeout that only
-// tiered storage needs. A partition that a request names twice is INVALID_REQUEST.
+// A timestamp in milliseconds finds the first record that is not older. Other questions are:
+//   - the latest offset: -1
+//   - the log start: -2
+//   - the record with the largest timestamp: -3, from version 7 on
+//   - the log start on local disks, which is all there is: -4, from version 8 on
+//   - the latest offset in tiered storage: -5, from version 9 on
+//   - the first offset that has yet to come there: -6, from version 11 on
+//
+// The answer to the last two is -1, as there is no tiered storage.
+//
+// Version 4 brings leader epochs, 10 a timeout that only tiered storage needs. A partition that a
+// request names twice is INVALID_REQUEST.
 //
 // The latest offset is the high watermark. Who reads committed transactions only is told the last stable offset
-// instead, and no offset above it for a time.
+// instead, and no record above it.
 func init() {
-	register(kmsg.NewPtrListOffsetsRequest, 1, 10, "Finds offsets by time, and the first and the last.", needs{topic: toDescribe}, later((*API).listOffsets))
+	register(kmsg.NewPtrListOffsetsRequest, 1, 11, "Finds offsets by time, and the first and the last.", needs{topic: toDescribe}, later((*API).listOffsets))
 }
 
 // The timestamps that are questions of another kind.
@@ -40,6 +45,7 @@ const (
 	maxTimestamp   = -3
 	earliestLocal  = -4
 	latestTiered   = -5
+	nextToTier     = -6
 )
 
 // offsetAnswer is what is known of the place asked for; -1 for what is not.
@@ -112,15 +118,13 @@ func (a *API) listOffset(ctx context.Context, find *topicFinder, sure *confirmat
 		return offsetAnswer{end, -1, epoch}, nil
 	case ts == earliestOffset, ts == earliestLocal && req.Version >= 8:
 		return earliest(log)
-	case ts == maxTimestamp && req.Version >= 7:
-		return a.unpacker.newestRecord(ctx, log)
-	case ts == latestTiered && req.Version >= 9:
+	case ts == latestTiered && req.Version >= 9, ts == nextToTier && req.Version >= 11:
 		return noOffset, nil
-	case ts < 0:
+	case ts < 0 && !(ts == maxTimestamp && req.Version >= 7):
 		return noOffset, fmt.Errorf("timestamp %d in version %d: %w", ts, req.Version, kerr.UnsupportedVersion)
 	default:
 		stable := log.LastStable()
-		at, err := a.unpacker.recordSince(ctx, log, ts)
+		at, err := a.unpacker.recordAt(ctx, log, ts)
 		if committed(req) && at.offset >= stable {
 			at = noOffset
 		}
@@ -142,11 +146,15 @@ func (a *API) leading(find *topicFinder, req *Request, topic string, p, clientEp
 		return place{}, err
 	}
 	where, err := find.partition(t, p)
-	if err != nil || req.Listener == Local {
+	if err != nil {
 		return where, err
 	}
 	st := where.status()
 	switch {
+	case req.Listener == Local && st.Incomplete():
+		return where, fmt.Errorf("this replica was emptied, and has yet to get its records again: %w", kerr.NotLeaderForPartition)
+	case req.Listener == Local:
+		return where, nil
 	case st.Role != shard.Leader:
 		return where, kerr.NotLeaderForPartition
 	case clientEpoch >= 0 && clientEpoch < st.Epoch:
@@ -191,6 +199,14 @@ func earliest(log partitionLog) (offsetAnswer, error) {
 	return at, nil
 }
 
+// recordAt finds the first record that is not older than ts, or has the largest timestamp.
+func (u unpacker) recordAt(ctx context.Context, log partitionLog, ts int64) (offsetAnswer, error) {
+	if ts == maxTimestamp {
+		return u.newestRecord(ctx, log)
+	}
+	return u.recordSince(ctx, log, ts)
+}
+
 // recordSince finds the first record that is not older than ts. Of the batch at the log
 // start a part may have been deleted, and the record with it: then it is a later one.
 func (u unpacker) recordSince(ctx context.Context, log partitionLog, ts int64) (offsetAnswer, error) {
@@ -205,7 +221,7 @@ func (u unpacker) recordSince(ctx context.Context, log partitionLog, ts int64) (
 	return lookInto(b, err, look)
 }
 
-// newestRecord finds the first record with the largest timestamp, likewise.
+// newestRecord finds the first record with the largest timestamp in the same way.
 func (u unpacker) newestRecord(ctx context.Context, log partitionLog) (offsetAnswer, error) {
 	start := log.LogStart()
 	look := func(b recordbatch.Batch) (stamped, bool, error) { return u.newest(ctx, b, start) }

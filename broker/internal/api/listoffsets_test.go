@@ -42,6 +42,24 @@ func stampedBatch(timestamps ...int64) recordbatch.Batch {
 	return batchtest.Make(records...)
 }
 
+// TestListOffsetsInTransaction: readers of committed transactions are not told of records whose transaction is open.
+func TestListOffsetsInTransaction(t *testing.T) {
+	n := newNode(t, asLeader)
+	n.shard.commit(n.key(0), stampedBatch(1000))
+	open := stampedBatch(2000)
+	batchtest.SetProducer(open, 7, 0, 0)
+	batchtest.SetAttributes(open, 0x10)
+	n.shard.commit(n.key(0), open)
+	for _, c := range []struct{ ts, all, committed int64 }{{-1, 2, 1}, {-2, 0, 0}, {-3, 1, -1}, {500, 0, 0}, {1500, 1, -1}} {
+		for isolation, want := range []int64{c.all, c.committed} {
+			got := n.offset(Normal, 10, 0, c.ts, func(r *kmsg.ListOffsetsRequest) { r.IsolationLevel = int8(isolation) })
+			if got.Offset != want || got.ErrorCode != 0 {
+				t.Errorf("timestamp %d, isolation level %d: %+v, want offset %d", c.ts, isolation, got, want)
+			}
+		}
+	}
+}
+
 func TestListOffsets(t *testing.T) {
 	n := newNode(t, asLeader)
 	n.shard.commit(n.key(0), stampedBatch(1000, 1300, 1100))
@@ -66,7 +84,9 @@ func TestListOffsets(t *testing.T) {
 		{"earliest local, too early", 7, -4, -1, -1, -1, 35},
 		{"latest tiered", 9, -5, -1, -1, -1, 0},
 		{"latest tiered, too early", 8, -5, -1, -1, -1, 35},
-		{"no such question", 10, -6, -1, -1, -1, 35},
+		{"next to tier", 11, -6, -1, -1, -1, 0},
+		{"next to tier, too early", 10, -6, -1, -1, -1, 35},
+		{"no such question", 11, -7, -1, -1, -1, 35},
 		{"before all", 10, 0, 0, 1000, 5, 0},
 		{"exactly", 10, 1000, 0, 1000, 5, 0},
 		{"inside the first batch", 10, 1001, 1, 1300, 5, 0},
@@ -134,6 +154,8 @@ func TestListOffsetsWhoAnswers(t *testing.T) {
 		{"follower, earliest", asFollower, Normal, 10, -2, epochIs(5), 6},
 		{"follower, forwarded", asFollower, Peer, 10, -1, epochIs(5), 6},
 		{"follower, local-read listener", asFollower, Local, 10, -1, epochIs(9), 0},
+		{"emptied, local-read listener", shard.Status{Leader: 2, Rebuilding: true}, Local, 10, -1, epochIs(-1), 6},
+		{"emptied, local-read listener, earliest", shard.Status{Leader: -1, Waiting: true}, Local, 10, -2, epochIs(-1), 6},
 		{"new leader, latest", notReady, Normal, 10, -1, epochIs(5), 78},
 		{"new leader, latest, v4", notReady, Normal, 4, -1, epochIs(5), 5},
 		{"new leader, after all that it has applied", notReady, Normal, 10, 1 << 40, epochIs(5), 78},

@@ -17,30 +17,32 @@ import (
 // Metadata (key 3), versions 0 to 13.
 //
 // Brokers are those this node believes alive, and never none; replicas on others are listed as
-// offline. Their addresses are those of the listener of the name that the client uses. As in
-// Apache Kafka, a broker without such a listener is left out. A partition that it leads has
-// LISTENER_NOT_FOUND. A partition's leader is the one this node knows of: while it knows
-// none, or knows it to be dead, the partition has LEADER_NOT_AVAILABLE and
-// leader -1. Between two leaders the answer waits for the next one. A topic that
-// does not exist is created if the client and the configuration allow it, and the
-// answer waits until it has leaders. A node that was just started may not know all
-// topics yet, nor all partitions of those that it knows: that is waited for. Nothing is
-// waited for while shard 0 is known to be out of reach. What the node lacks then has
-// LEADER_NOT_AVAILABLE, for a client that is told UNKNOWN_TOPIC_OR_PARTITION may give the
-// topic up for good (librdkafka does). A node that does not know its cluster yet has
-// another one answer (newcomer.go).
+// offline. Their addresses are those of the listener of the name that the client uses. As in Apache
+// Kafka, a broker without such a listener is left out. A partition that it leads has
+// LISTENER_NOT_FOUND. A partition's leader is the one this node knows of. While it knows none, or
+// knows it to be dead, the partition has LEADER_NOT_AVAILABLE and leader -1. Between two leaders
+// the answer waits for the next one. A topic that does not exist is created if the client and the
+// configuration allow it, and the answer waits until it has leaders. A node that was just started
+// may not know all topics yet, nor all partitions of those that it knows: that is waited for.
+// Nothing is waited for while shard 0 is known to be out of reach. What the node lacks then has
+// LEADER_NOT_AVAILABLE, for a client that is told UNKNOWN_TOPIC_OR_PARTITION may give the topic up
+// for good (librdkafka does). A node that does not know its cluster yet has another one answer
+// (newcomer.go).
 //
-// On the local-read listener this node is all there is: the only broker, the
-// controller, and the only replica and leader of every partition, in epoch -1,
-// so that clients neither look for another nor fence this one. Were others
-// named, a client would sooner or later ask one of them for metadata, take its
-// word for who leads, and read from there.
+// On the local-read listener this node is all there is. It is the only broker, the controller, and
+// the only replica and leader of every partition. The epoch is -1, so that clients neither look for
+// another node nor fence this one. Were others named, a client would sooner or later ask one of
+// them for metadata, take its word for who leads, and read from there.
 //
-// Version 1 brings controller and racks, and tells null (all topics) from
-// empty (none); 4 auto-creation as the client's choice (before, it always
-// wants it); 5 offline replicas; 6 LISTENER_NOT_FOUND (before, it is LEADER_NOT_AVAILABLE); 7 leader epochs; 8 authorized operations; 10 topic
-// ids in the answer, 12 in the question; 13 an error for the whole answer, not used
-// here.
+// Later versions bring:
+//   - 1: controller and racks; null means all topics, and empty none
+//   - 4: auto-creation as the client's choice (before, it always wants it)
+//   - 5: offline replicas
+//   - 6: LISTENER_NOT_FOUND (before, it is LEADER_NOT_AVAILABLE)
+//   - 7: leader epochs
+//   - 8: authorized operations
+//   - 10: topic ids in the answer, and from 12 on in the question
+//   - 13: an error for the whole answer, not used here
 func init() {
 	register(kmsg.NewPtrMetadataRequest, 0, 13, "Lists nodes, topics, partitions and leaders.", needs{topic: toDescribe}, later(knowing((*API).metadata)))
 }
@@ -74,9 +76,8 @@ func (a *API) metadata(ctx context.Context, req *Request, body *kmsg.MetadataReq
 	return resp
 }
 
-// controllerFor is the broker to which the client sends what only a controller
-// does; every broker passes it on, so an unknown one is no reason for a client
-// to wait.
+// controllerFor is the broker to which the client sends what only a controller does. Every broker
+// passes it on, so an unknown one is no reason for a client to wait.
 func (a *API) controllerFor(req *Request) int32 {
 	id := a.cluster.ControllerID()
 	for _, b := range a.router.BrokersToTell() {
@@ -126,6 +127,15 @@ func (a *API) wantedTopics(ctx context.Context, req *Request, body *kmsg.Metadat
 		}
 		return name{t.TopicID, *t.Topic}
 	})
+	if a.rights != nil {
+		var names []string
+		for _, want := range wanted {
+			if want.Topic != nil {
+				names = append(names, *want.Topic)
+			}
+		}
+		a.hear(ctx, req, toDescribe, kmsg.ACLResourceTypeTopic, names...)
+	}
 	out := make([]wantedTopic, len(wanted))
 	for i, want := range wanted {
 		t, err := a.findTopic(ctx, req, body, want)
@@ -231,9 +241,9 @@ func (a *API) autoCreate(ctx context.Context, name string) (*controller.Topic, e
 	return nil, kerr.LeaderNotAvailable
 }
 
-// clusterView is who leads and follows, as one Metadata request is told. What
-// there is to say of a partition is the same for all of its shard, so it is found
-// out once for each shard that is asked for, however many partitions it has.
+// clusterView is who leads and follows, as one Metadata request is told. What there is to say of a
+// partition is the same for all of its shard. So it is found out once for each shard that is asked
+// for, however many partitions it has.
 type clusterView struct {
 	a       *API
 	req     *Request
@@ -361,7 +371,7 @@ func (a *API) UnderReplicated() int {
 	return n
 }
 
-// Behind lists the replicas of a shard that are not in sync, as far as this node knows: a leader
+// Behind lists the replicas of a shard that are not in sync, as far as this node knows. A leader
 // knows of all, a follower only of itself.
 func (a *API) Behind(shard uint32) []int32 {
 	s := a.shards[shard]

@@ -245,7 +245,7 @@ func TestDescribeCluster(t *testing.T) {
 
 func TestApiVersions(t *testing.T) {
 	n := newNode(t, asLeader)
-	want := map[int16][2]int16{0: {0, 13}, 1: {4, 17}, 2: {1, 10}, 3: {0, 13}, 18: {0, 4}, 22: {0, 5}, 23: {2, 4}, 60: {0, 2}}
+	want := map[int16][2]int16{0: {0, 13}, 1: {4, 17}, 2: {1, 11}, 3: {0, 13}, 18: {0, 4}, 22: {0, 5}, 23: {2, 4}, 60: {0, 2}}
 	for version := int16(0); version <= 4; version++ {
 		r := kmsg.NewPtrApiVersionsRequest()
 		r.Version, r.ClientSoftwareName, r.ClientSoftwareVersion = version, "c", "1"

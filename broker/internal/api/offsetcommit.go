@@ -13,16 +13,15 @@ import (
 
 // OffsetCommit (key 8), versions 2 to 9.
 //
-// It is answered once the offsets are replicated. Members commit with their
-// member id and generation; clients that manage their partitions themselves
-// with generation -1, while the group has no members. A partition that does not
-// exist, or whose metadata is too long, has an error of its own (one that a node
-// which was just started may have to hear of yet, COORDINATOR_LOAD_IN_PROGRESS); the
-// others share one.
+// It is answered once the offsets are replicated. Members commit with their member id and
+// generation; clients that manage their partitions themselves with generation -1, while the group
+// has no members. A partition that does not exist, or whose metadata is too long, has an error of
+// its own. It is COORDINATOR_LOAD_IN_PROGRESS where a node that was just started may have to hear
+// of the partition yet. The others share one.
 //
-// Versions 2 to 4 carry a retention time, which is ignored, as by Apache Kafka
-// since 2.1; 6 brings leader epochs, 7 static members, 9 GROUP_ID_NOT_FOUND for
-// members of an unknown group (before, ILLEGAL_GENERATION).
+// Versions 2 to 4 carry a retention time, which is ignored, as by Apache Kafka since 2.1. 6 brings
+// leader epochs, and 7 static members. 9 brings GROUP_ID_NOT_FOUND for members of an unknown group
+// (before, ILLEGAL_GENERATION).
 func init() {
 	register(kmsg.NewPtrOffsetCommitRequest, 2, 9, "Stores how far a group has come.", needs{group: toRead, topic: toRead}, later((*API).offsetCommit))
 }
@@ -34,31 +33,40 @@ func (a *API) offsetCommit(ctx context.Context, req *Request, body *kmsg.OffsetC
 	if answer != nil {
 		return answer
 	}
-	r := group.CommitRequest{
-		Group: body.Group, MemberID: body.MemberID, InstanceID: body.InstanceID, Generation: body.Generation, Arrived: req.Arrived,
-		Offsets: map[group.TopicPartition]group.Offset{},
-	}
-	refused := map[group.TopicPartition]error{}
+	r := group.CommitRequest{Group: body.Group, MemberID: body.MemberID, InstanceID: body.InstanceID, Generation: body.Generation, Arrived: req.Arrived}
+	resp := body.ResponseKind().(*kmsg.OffsetCommitResponse)
+	resp.Topics = a.commitOffsets(ctx, req, body.Topics, func(offsets map[group.TopicPartition]group.Offset) error {
+		if err != nil {
+			return err
+		}
+		r.Offsets = offsets
+		err := a.coordinator(body.Group).Commit(ctx, r)
+		if body.Version < 9 && errors.Is(err, kerr.GroupIDNotFound) {
+			err = fmt.Errorf("%w: %w", kerr.IllegalGeneration, err) // they know no other
+		}
+		return err
+	})
+	return resp
+}
+
+// commitOffsets has the offsets of a request stored that can be, and answers for each partition. An error of store is everybody's.
+func (a *API) commitOffsets(ctx context.Context, req *Request, topics []kmsg.OffsetCommitRequestTopic, store func(map[group.TopicPartition]group.Offset) error) []kmsg.OffsetCommitResponseTopic {
+	offsets, refused := map[group.TopicPartition]group.Offset{}, map[group.TopicPartition]error{}
 	find := a.finder(ctx, req, kerr.CoordinatorLoadInProgress)
-	for _, t := range body.Topics {
+	for _, t := range topics {
 		for _, p := range t.Partitions {
 			tp := group.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-			o, err := a.offsetToCommit(find, tp, p, body.Version)
+			o, err := offsetToCommit(find, tp, p)
 			if err != nil {
 				refused[tp] = err
 				continue
 			}
-			r.Offsets[tp] = o
+			offsets[tp] = o
 		}
 	}
-	if err == nil {
-		err = a.coordinator(body.Group).Commit(ctx, r)
-		if body.Version < 9 && errors.Is(err, kerr.GroupIDNotFound) {
-			err = fmt.Errorf("%w: %w", kerr.IllegalGeneration, err) // they know no other
-		}
-	}
-	resp := body.ResponseKind().(*kmsg.OffsetCommitResponse)
-	for _, t := range body.Topics {
+	err := store(offsets)
+	var answers []kmsg.OffsetCommitResponseTopic
+	for _, t := range topics {
 		rt := kmsg.NewOffsetCommitResponseTopic()
 		rt.Topic = t.Topic
 		for _, p := range t.Partitions {
@@ -67,12 +75,12 @@ func (a *API) offsetCommit(ctx context.Context, req *Request, body *kmsg.OffsetC
 			rp.ErrorCode = a.code(req, firstError(err, refused[group.TopicPartition{Topic: t.Topic, Partition: p.Partition}]))
 			rt.Partitions = append(rt.Partitions, rp)
 		}
-		resp.Topics = append(resp.Topics, rt)
+		answers = append(answers, rt)
 	}
-	return resp
+	return answers
 }
 
-func (a *API) offsetToCommit(find *topicFinder, tp group.TopicPartition, p kmsg.OffsetCommitRequestTopicPartition, version int16) (group.Offset, error) {
+func offsetToCommit(find *topicFinder, tp group.TopicPartition, p kmsg.OffsetCommitRequestTopicPartition) (group.Offset, error) {
 	t, err := find.toWrite(tp.Topic)
 	if err != nil {
 		return group.Offset{}, err
@@ -80,10 +88,7 @@ func (a *API) offsetToCommit(find *topicFinder, tp group.TopicPartition, p kmsg.
 	if _, err := find.partition(t, tp.Partition); err != nil {
 		return group.Offset{}, err
 	}
-	o := group.Offset{Offset: p.Offset, LeaderEpoch: -1, TopicID: t.ID}
-	if version >= 6 {
-		o.LeaderEpoch = p.LeaderEpoch
-	}
+	o := group.Offset{Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, TopicID: t.ID}
 	if p.Metadata != nil {
 		o.Metadata = *p.Metadata
 	}

@@ -17,17 +17,17 @@ import (
 
 // OffsetFetch (key 9), versions 1 to 9.
 //
-// The coordinator answers with the offsets that a group has committed: -1,
-// without an error, where there is none, or where the topic that it was
-// committed for is gone (one of the same name is another topic). Where this node
-// has yet to hear of that topic it is COORDINATOR_LOAD_IN_PROGRESS, as a consumer
-// that is told -1 would begin at one end of the log. Null topics,
-// from version 2 on, are all that have one. Offsets do not count that a transaction has brought which has yet to end. RequireStable, of
-// version 7, has clients wait for its partitions: UNSTABLE_OFFSET_COMMIT.
+// The coordinator answers with the offsets that a group has committed. It is -1, without an error,
+// where there is none, or where the topic that it was committed for is gone. One of the same name
+// is another topic. Where this node has yet to hear of that topic the answer is
+// COORDINATOR_LOAD_IN_PROGRESS. A consumer that is told -1 would begin at one end of the log. Null
+// topics, from version 2 on, are all that have one. Offsets do not count that a transaction has
+// brought which has yet to end. RequireStable, of version 7, has clients wait for its partitions:
+// UNSTABLE_OFFSET_COMMIT.
 //
-// Version 2 brings an error for the whole group (before, each partition carries
-// it), 5 leader epochs, 8 many groups in one request; 9 a member id and epoch,
-// which only the newer protocol of groups uses.
+// Version 2 brings an error for the whole group (before, each partition carries it). 5 brings
+// leader epochs, and 8 many groups in one request. 9 brings a member id and epoch, which only the
+// newer protocol of groups uses.
 func init() {
 	register(kmsg.NewPtrOffsetFetchRequest, 1, 9, "Tells how far groups have come.", needs{group: toDescribe, topic: toDescribe}, later((*API).offsetFetch))
 }
@@ -105,11 +105,10 @@ func (a *API) fetchOffsets(ctx context.Context, req *Request, body *kmsg.OffsetF
 	return rg
 }
 
-// offsetsElsewhere has the group's coordinator answer body, if that is another
-// node; nil and no error when it is this one. It is so for all clients: who was
-// assigned partitions while the coordinator moved asks the last one, and
-// librdkafka, told NOT_COORDINATOR, looks for the next one but does not ask it for
-// the offsets, and never reads the partitions (its issue 5586).
+// offsetsElsewhere has the group's coordinator answer body, if that is another node; nil and no
+// error when it is this one. It is so for all clients. Who was assigned partitions while the
+// coordinator moved asks the last one. librdkafka, told NOT_COORDINATOR, looks for the next one,
+// but does not ask it for the offsets. So it never reads the partitions (its issue 5586).
 func (a *API) offsetsElsewhere(ctx context.Context, req *Request, id string, body kmsg.Request) (kmsg.Response, error) {
 	if err := a.mayGroup(req, id); err != nil {
 		return nil, err
@@ -130,9 +129,9 @@ func (a *API) offsetsElsewhere(ctx context.Context, req *Request, id string, bod
 // coordinator.
 const confirmTime = time.Second
 
-// confirmCoordinator makes sure that nobody has taken over from this node without its
-// knowing: a consumer that begins at offsets which its predecessor has moved since
-// reads records again, or passes over some.
+// confirmCoordinator makes sure that nobody has taken over from this node without its knowing. A
+// consumer that begins at offsets which its predecessor has moved since reads records again, or
+// passes over some.
 func (a *API) confirmCoordinator(ctx context.Context, id string) error {
 	s := a.shards[a.groupShard(id)]
 	if s.Status().Role != shard.Leader {
@@ -151,12 +150,12 @@ func (a *API) confirmCoordinator(ctx context.Context, id string) error {
 // for, so has a partition that a transaction has brought an offset for, and that has yet to end.
 func (a *API) committed(req *Request, id string, topics []kmsg.OffsetFetchRequestGroupTopic, all, stable bool, err error) ([]kmsg.OffsetFetchResponseGroupTopic, error) {
 	var offsets map[group.TopicPartition]group.Offset
-	if err == nil {
-		offsets, err = a.coordinator(id).Offsets(id)
-	}
 	var unstable map[group.TopicPartition]bool
-	if stable && err == nil {
-		unstable = a.coordinator(id).Unstable(id)
+	if err == nil {
+		offsets, unstable, err = a.coordinator(id).StableOffsets(id)
+	}
+	if !stable {
+		unstable = nil
 	}
 	maps.DeleteFunc(offsets, func(tp group.TopicPartition, o group.Offset) bool { return a.cluster.Deleted(o.TopicID) })
 	if all {

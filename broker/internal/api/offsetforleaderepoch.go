@@ -14,18 +14,20 @@ import (
 
 // OffsetForLeaderEpoch (key 23), versions 2 to 4.
 //
-// A consumer asks, after a change of leader, where the epoch ended that its
-// last record was of, to learn whether that record is still in the log
-// (KIP-320). The leader answers with the largest epoch not above it and the
-// offset after that epoch's last record; followers as in ListOffsets. A leader
-// that has not applied everything of earlier epochs would take records for lost
-// that it is about to apply: OFFSET_NOT_AVAILABLE, until it has. So would one that
-// was succeeded and does not know yet, or that has not applied what a follower has
-// shown: the answer is what the shard's read index covers.
+// After a change of leader, a consumer asks where the epoch ended that its last record was of. So
+// it learns whether that record is still in the log (KIP-320). The leader answers with the largest
+// epoch not above it and the offset after that epoch's last record; followers as in ListOffsets. A
+// leader that has not applied everything of earlier epochs would take records for lost that it is
+// about to apply: OFFSET_NOT_AVAILABLE, until it has. So would one that was succeeded and does not
+// know yet, or that has not applied what a follower has shown. So the answer is what the shard's
+// read index covers.
 //
-// On the local-read listener an epoch that has not ended in this replica's log has no
-// end yet, the largest offset there is: what a consumer has read elsewhere and this
-// replica lacks is not gone.
+// Consumers keep the epoch of the last record that they were given. They pass over markers and aborted records, which may be of
+// a later epoch, and would take themselves to be beyond the end of theirs. So that end is the next record that readers get.
+//
+// On the local-read listener, an epoch that has not ended in this replica's log has no end yet. The
+// answer is then the largest offset there is: what a consumer has read elsewhere and this replica
+// lacks is not gone.
 //
 // Version 3 brings a replica id, 4 is flexible.
 func init() {
@@ -71,7 +73,10 @@ func (a *API) epochEnd(find *topicFinder, sure *confirmations, req *Request, top
 	}
 	epoch, end = where.epochEnd(p.LeaderEpoch)
 	if mutant.Is(mutant.EpochsNeverEnd) {
-		epoch, end = p.LeaderEpoch, where.log().HighWatermark()
+		return p.LeaderEpoch, where.log().HighWatermark(), nil
+	}
+	if end, err = where.log().FirstVisible(end); err != nil {
+		return -1, -1, fmt.Errorf("find what comes after an epoch: %w", err)
 	}
 	return epoch, end, nil
 }

@@ -75,10 +75,10 @@ func (a *API) topicWithID(id partition.TopicID) (*controller.Topic, error) {
 	return nil, fmt.Errorf("there is no topic with id %s: %w", id, kerr.UnknownTopicID)
 }
 
-// topicFinder finds the topics that one request is about. This node may have to hear of
-// a topic yet: as soon as most nodes know a new one, the others' metadata sends clients
-// here, and administrators go to any node. So before a topic is denied this node gets
-// all that the cluster knows, once for the request.
+// topicFinder finds the topics that one request is about. This node may have to hear of a topic
+// yet. As soon as most nodes know a new one, the others' metadata sends clients here.
+// Administrators go to any node. So before a topic is denied this node gets all that the cluster
+// knows, once for the request.
 type topicFinder struct {
 	a       *API
 	ctx     context.Context
@@ -91,8 +91,8 @@ type topicFinder struct {
 	waits   bool // it would have had to wait, so that what it says counts for nothing
 }
 
-// startTime is for how long after its start a node makes sure that it knows the newest of a topic
-// to which something is written, also when it is cut off.
+// startTime is how long after its start a node makes sure that it knows the newest of a topic to
+// which something is written. It does so also when it is cut off.
 const startTime = 5 * time.Second
 
 // errUnheard is what administrators are told who name a topic that this node does not
@@ -126,6 +126,10 @@ func (f *topicFinder) renew() error {
 	}
 	return f.err
 }
+
+// catchUp has this node know all changes that were made when the request came. A node that hears nothing
+// of the others goes on with what it knows.
+func (a *API) catchUp(ctx context.Context, req *Request) { _ = a.finder(ctx, req, errUnheard).renew() }
 
 // named finds a topic; the error is mayTopic's, unsure, or topicNamed's.
 func (f *topicFinder) named(name string) (*controller.Topic, error) {

@@ -20,21 +20,22 @@ import (
 // message formats that are not stored here: every partition is answered with
 // UNSUPPORTED_VERSION.
 //
-// Each partition carries exactly one record batch, which is checked
-// (produce_check.go) and handed to the shard that leads the partition as the
-// request arrives, so that pipelined requests keep their order. acks=1 is
-// answered like acks=all, once the batch is committed; acks=0 is not answered,
-// but a failure that is known at once closes the connection, as Apache Kafka
-// does to make the client look for new metadata. A batch that is not committed
-// within the request's timeout is REQUEST_TIMED_OUT, and may be committed
-// nevertheless.
+// Each partition carries exactly one record batch, which is checked (produce_check.go). It is
+// handed to the shard that leads the partition as the request arrives, so that pipelined requests
+// keep their order. acks=1 is answered like acks=all, once the batch is committed. acks=0 is not
+// answered. But a failure that is known at once closes the connection, as Apache Kafka does to make
+// the client look for new metadata. A batch that is not committed within the request's timeout is
+// REQUEST_TIMED_OUT, and may be committed nevertheless.
 //
 // On the local-read listener, whatever another node leads is forwarded to it
 // (produce_local.go).
 //
-// Version 5 adds the log start offset to the answer; 8 a message beside the
-// error, and the records that are to blame (KIP-467); 9 is flexible; 10 names the current leader beside
-// NOT_LEADER_OR_FOLLOWER (KIP-951); 13 has topic ids instead of names.
+// Later versions bring:
+//   - 5: the log start offset in the answer
+//   - 8: a message beside the error, and the records that are to blame (KIP-467)
+//   - 9: flexible encoding
+//   - 10: the current leader beside NOT_LEADER_OR_FOLLOWER (KIP-951)
+//   - 13: topic ids instead of names
 func init() {
 	register(kmsg.NewPtrProduceRequest, 3, 13, "Writes records. Older versions are advertised for librdkafka, and refused.", needs{topic: toWrite}, (*API).startProduce, advertiseFrom(0), refuseWith((*API).refuseProduce))
 }
@@ -49,7 +50,7 @@ type produced struct {
 	data      *kmsg.ProduceRequestTopicPartition // as it came
 	batch     recordbatch.Batch                  // in data; not to be looked at once it is appended
 	records   int32                              // in batch
-	bytes     int                                // likewise
+	bytes     int                                // the same
 	where     place
 	forwarded bool // another node appends it
 	result    shard.AppendResult

@@ -10,8 +10,8 @@ import (
 	"lockstep/broker/internal/shard"
 )
 
-// BenchmarkProduce is what the API itself does for a request of one small batch to a
-// topic that it knows and a partition that it leads: nothing has to wait.
+// BenchmarkProduce is what the API itself does for a request of one small batch. It knows the
+// topic, and leads the partition. Nothing has to wait.
 func BenchmarkProduce(b *testing.B) { benchmarkProduce(b, newNode(b, asLeader)) }
 
 // BenchmarkProduceJudged is BenchmarkProduce where clients need rights.

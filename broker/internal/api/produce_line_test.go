@@ -144,8 +144,8 @@ func TestProduceOrderInLine(t *testing.T) {
 	}
 }
 
-// TestProduceLineEnds: who waits for room in a shard's queue is answered when the client's
-// time-out ends, counted from the request's arrival, or when the connection does.
+// TestProduceLineEnds: who waits for room in a shard's queue is answered when the client's time-out
+// or the connection ends. The time-out counts from the request's arrival.
 func TestProduceLineEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, asLeader)

@@ -86,6 +86,7 @@ func (p *produce) forward(ctx context.Context, leader int32, parts []*produced) 
 	body := kmsg.NewPtrProduceRequest()
 	body.Version, body.TimeoutMillis = p.body.Version, p.body.TimeoutMillis
 	body.Acks = -1 // also for acks=0: the answer tells whether it went well
+	body.TransactionID = p.body.TransactionID
 	index := map[int]int{}
 	for _, part := range parts {
 		i, ok := index[part.topic]

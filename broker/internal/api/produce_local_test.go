@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"lockstep/broker/internal/shard"
 )
@@ -69,6 +70,26 @@ func TestProduceForwards(t *testing.T) {
 	resp, hangUp = n.ask(t.Context(), Local, noAcks)
 	if resp != nil || !hangUp {
 		t.Errorf("acks=0 with an unreachable leader: %v, %v", resp, hangUp)
+	}
+}
+
+// TestProduceForwardsTheTransactionalID: without it the leader refuses a transaction's batches.
+func TestProduceForwardsTheTransactionalID(t *testing.T) {
+	n, leader := newNode(t, asFollower), newNode(t, asLeader)
+	n.cluster.level, leader.cluster.level = transactionsLevel, transactionsLevel
+	var got *string
+	n.api.Forward = func(ctx context.Context, _ int32, _ Caller, frame []byte) ([]byte, error) {
+		req, err := ParseRequest(frame, anyMemory)
+		if err != nil {
+			return nil, err
+		}
+		got = req.Body.(*kmsg.ProduceRequest).TransactionID
+		return leader.answer(ctx, frame)
+	}
+	req := produceOf(n, 12, batchOf(1))
+	req.TransactionID = kmsg.StringPtr("x")
+	if answer := n.produce(Local, req)[0]; answer.ErrorCode != 0 || got == nil || *got != "x" {
+		t.Errorf("%+v, and the leader was told of %v", answer, got)
 	}
 }
 

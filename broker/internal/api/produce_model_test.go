@@ -173,7 +173,11 @@ type modelRequest struct {
 // TestEachBatchOnce sends batches to a shard whose leader changes all the time. No client may
 // have to number its batches from 0 again, and the log has each batch once, in order.
 func TestEachBatchOnce(t *testing.T) {
-	const batches, seeds = 40, 300
+	const batches = 40
+	seeds := 300
+	if testing.Short() {
+		seeds = 30
+	}
 	for name, client := range map[string]func() modelClient{
 		"librdkafka": func() modelClient { return &modelRdkafka{} },
 		"java":       func() modelClient { return &modelJava{inFlight: map[int]bool{}} },

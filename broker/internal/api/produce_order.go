@@ -12,8 +12,8 @@ import (
 	"lockstep/broker/internal/recordbatch"
 )
 
-// An idempotent producer has up to five batches on their way to a partition. When one of them
-// is refused, it may be in the log all the same: its leader had lost its majority, and the next
+// An idempotent producer has up to five batches on their way to a partition. When one of them is
+// refused, it may be in the log all the same. Its leader had lost its majority then, and the next
 // one committed it. What the clients make of the answers:
 //
 //   - librdkafka waits for all answers after a retriable error, and sends everything again with
@@ -170,11 +170,11 @@ func (b *order) waits() error {
 	return fmt.Errorf("a batch before sequence number %d was refused and has to come first: %w", b.sequence, kerr.NotLeaderForPartition)
 }
 
-// line has the Produce requests of one connection that cannot start yet. They wait for a topic
-// that this node has to hear of, for a leader, for room in a shard's queue, or for a batch that is
-// unpacked to be checked. What comes later
-// waits behind them, so that batches keep their order in each partition. The connection reads on
-// meanwhile, until it holds as many bytes as it may (package server).
+// line has the Produce requests of one connection that cannot start yet. They wait for a topic that
+// this node has to hear of, for a leader, or for room in a shard's queue. Or they wait for a batch
+// that is unpacked to be checked. What comes later waits behind them, so that batches keep their
+// order in each partition. The connection reads on meanwhile, until it holds as many bytes as it
+// may (package server).
 type line struct {
 	waits atomic.Bool // somebody is in line; only start makes it true
 

@@ -10,9 +10,10 @@ import (
 	"lockstep/broker/internal/transaction"
 )
 
-// The first batch of a transaction in a partition is taken only if the coordinator says that the partition takes part. Those that
-// follow it are, too, while the first one is on its way: a client ends no transaction before it knows what became of its batches.
-// Afterwards the partition itself knows the transaction.
+// The first batch of a transaction in a partition is taken only if the coordinator says that the
+// partition takes part. Those that follow it are, too, while the first one is on its way. A client
+// ends no transaction before it knows what became of its batches. Afterwards the partition itself
+// knows the transaction.
 
 // joining is what a connection knows of the transaction that its client begins on a partition.
 type joining struct {
@@ -40,7 +41,7 @@ func (p *produce) joins(part *produced, mayWait bool) bool {
 
 // join asks the coordinator about a batch, and about all others of the request that it will have to answer for.
 func (p *produce) join(part *produced, of transaction.Producer) bool {
-	question := &verify{Producer: of, Join: p.body.Version >= 12} // older clients have named the partitions
+	question := &verify{ID: p.body.TransactionID, Producer: of, Join: p.body.Version >= 12} // older clients have named the partitions
 	leaderships := map[uint32]int{}
 	var asked []*produced
 	for _, other := range p.parts[p.next:] {
@@ -53,21 +54,21 @@ func (p *produce) join(part *produced, of transaction.Producer) bool {
 	}
 	answer, err := p.a.ask(p.ctx, inquiry{Shard: p.a.coordinatorOf(of.ID), Verify: question})
 	if err != nil {
-		part.result = shard.AppendResult{BaseOffset: -1, LogStart: -1, Err: p.a.outside(err)}
+		part.result = shard.AppendResult{BaseOffset: -1, LogStart: -1, Err: outside(err, p.body.Version >= 11)}
 		return true
 	}
 	for _, other := range asked {
-		found := &shard.InTransaction{Leadership: leaderships[other.where.shard.ID()], Number: answer.Number}
+		found := &shard.InTransaction{Leadership: leaderships[other.where.shard.ID()], Number: answer.Number, FromZero: question.Join}
 		other.transaction = p.req.Conn.joins(other.where.key, of, found)
 	}
 	return true
 }
 
-// outside is what a producer is told whose batch belongs to no transaction, as far as that is known.
-func (a *API) outside(err error) error {
+// outside is what a producer is told whose batch belongs to no transaction, as far as that is known. knows is as for outsideTransaction.
+func outside(err error, knows bool) error {
 	switch kafkaError(err) {
 	case kerr.InvalidTxnState, kerr.InvalidProducerIDMapping, kerr.ProducerFenced:
-		return asOlder(err, false)
+		return outsideTransaction(err, knows)
 	default:
 		return fmt.Errorf("the transaction's coordinator could not be asked: %w: %w", kerr.NotEnoughReplicas, err)
 	}

@@ -32,6 +32,7 @@ type entry struct {
 	// nil when the protocol has no place for one in that version. The
 	// request's Body is nil if kmsg does not know the version either.
 	refuse func(a *API, req *Request) kmsg.Response
+	judges bool // the handler itself judges who may ask about the cluster
 }
 
 // registry is filled by the init functions of the APIs' files and read-only
@@ -51,6 +52,9 @@ func naming(most int) option { return func(e *entry) { e.most = most } }
 func refuseWith(f func(a *API, req *Request) kmsg.Response) option {
 	return func(e *entry) { e.refuse = f }
 }
+
+// judging leaves it to the handler to judge who may ask about the cluster, and to say so in its answer.
+func judging() option { return func(e *entry) { e.judges = true } }
 
 // register adds the API whose requests blank makes, served from version lowest to version highest.
 // (kmsg's own list of requests would bring those of all APIs into the program.) remark says in a sentence or two
@@ -95,9 +99,8 @@ func AllServed() (all []Served) {
 // answerer answers a request with a body of type B.
 type answerer[B kmsg.Request] func(a *API, ctx context.Context, req *Request, body B) kmsg.Response
 
-// later is the handler of an API that does all its work while it is waited
-// for: its requests take effect in the order of their answers. The ctx ends at the
-// request's deadline (Request.bounded).
+// later is the handler of an API that does all its work while it is waited for. Its requests take
+// effect in the order of their answers. The ctx ends at the request's deadline (Request.bounded).
 func later[B kmsg.Request](f answerer[B]) handler {
 	return func(a *API, ctx context.Context, req *Request) Wait {
 		body, ok := req.Body.(B)

@@ -72,14 +72,13 @@ type Request struct {
 	// response may be one for Encode only.
 	Streams bool
 
-	// ReleaseFrame, if set, gives the frame's memory back for the next request. Who
-	// calls it makes sure that nobody looks at the frame, or at bytes of Body that
-	// lie in it, any more (strings do not); not calling it is no error.
+	// ReleaseFrame, if set, gives the frame's memory back for the next request. Who calls it makes
+	// sure that nobody looks at the frame any more, or at bytes of Body that lie in it (strings do
+	// not). Not calling it is no error.
 	ReleaseFrame func()
 
-	// ReleaseRecords, if a Wait has set it, is to be called when its response was sent, or will not
-	// be: the log can use the memory of the response's records again. Not calling it is
-	// no error.
+	// If a Wait has set ReleaseRecords, call it when the response was sent, or will not be. Then
+	// the log can use the memory of the response's records again. Not calling it is no error.
 	ReleaseRecords func()
 
 	// Resume, if set, lets a Wait that has to wait for long return Parked instead. The Wait is then
@@ -88,10 +87,9 @@ type Request struct {
 	Resume    func()
 	LookAgain time.Duration // set by the Wait
 
-	// Gone is closed when the answer can no longer be sent. Unlike the ctx, it
-	// stays open while a stopping node still lets answers out, so it is what
-	// bounds the wait for something that will come by itself, as a commit.
-	// Nil when there is no such moment.
+	// Gone is closed when the answer can no longer be sent. Unlike the ctx, it stays open while a
+	// stopping node still lets answers out. So it bounds the wait for something that will come by
+	// itself, as a commit. Nil when there is no such moment.
 	Gone <-chan struct{}
 
 	// HangUp is set by a Wait after whose response (which may be nil) the
@@ -161,9 +159,9 @@ func anyRequest[B kmsg.Request](blank func() B) func() kmsg.Request {
 	return func() kmsg.Request { return blank() }
 }
 
-// ParseRequest decodes a frame without its length prefix: a request header,
-// version 0 to 2, and a body, which may take most bytes of memory beside the frame. The error wraps
-// ErrUnknownAPI or ErrMalformed.
+// ParseRequest decodes a frame without its length prefix: a request header, version 0 to 2, and a
+// body. The body may take most bytes of memory beside the frame. The error wraps ErrUnknownAPI or
+// ErrMalformed.
 func ParseRequest(frame []byte, most int64) (*Request, error) {
 	r := kbin.Reader{Src: frame}
 	req := &Request{Key: r.Int16(), Version: r.Int16(), CorrelationID: r.Int32(), Arrived: time.Now()}
@@ -379,7 +377,7 @@ func (r *Request) patience() time.Duration {
 // named is a time that a client names in milliseconds; 0 for less than none.
 func named(n int32) time.Duration { return time.Duration(max(n, 0)) * time.Millisecond }
 
-// lastWords is the context of what a client says before it goes: the deadline is the request's, but
+// lastWords is the context of what a client says before it goes. The deadline is the request's, but
 // the end of the connection does not count.
 func lastWords(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, _ := ctx.Deadline() // bounded has set it

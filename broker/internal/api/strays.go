@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"lockstep/broker/internal/shard"
 	"lockstep/broker/internal/transaction"
 )
 
-// EndStrays looks for transactions that have been open for some time on partitions which this node leads, and aborts those of which their
-// coordinators know nothing. There should be none. But one would keep readers of committed transactions waiting for ever.
+// EndStrays looks for transactions that have been open for some time on partitions which this node
+// leads. It aborts those of which their coordinators know nothing. There should be none. But one
+// would keep readers of committed transactions waiting for ever.
 func (a *API) EndStrays(ctx context.Context, open time.Duration) {
 	before := time.Now().Add(-open).UnixMilli()
 	for _, s := range a.shards {
@@ -23,13 +23,12 @@ func (a *API) EndStrays(ctx context.Context, open time.Duration) {
 			if topic == nil {
 				continue
 			}
-			a.Log.Warn("aborting a transaction that its coordinator does not know", "topic", topic.Name, "partition", stray.Key.Partition, "producer", stray.Producer)
-			err = s.EndTransaction(ctx, shard.TransactionEnd{
-				Producer: stray.Producer, Epoch: stray.Epoch, Number: known.Number,
-				Ending: func(context.Context) (bool, error) { return true, nil },
-			}, []shard.TransactionPart{{Key: stray.Key, EpochBase: topic.EpochBase(stray.Key.Partition)}})
+			aborted, err := s.AbortStray(ctx, stray, known.Number, topic.EpochBase(stray.Key.Partition))
+			if aborted {
+				a.Log.Warn("aborted a transaction that its coordinator does not know", "topic", topic.Name, "partition", stray.Key.Partition, "producer", stray.Producer)
+			}
 			if err != nil {
-				a.Log.Warn("the transaction is still open", "topic", topic.Name, "partition", stray.Key.Partition, "err", err)
+				a.Log.Warn("a transaction that its coordinator does not know is still open", "topic", topic.Name, "partition", stray.Key.Partition, "err", err)
 			}
 		}
 	}

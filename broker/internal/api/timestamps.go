@@ -79,8 +79,8 @@ func (u unpacker) firstSince(ctx context.Context, b recordbatch.Batch, ts, from 
 	return found, ok, err
 }
 
-// newest returns the first record of b at or above offset from with the largest
-// timestamp, as far as it looks into b; ok is false when there is none.
+// newest returns the first record of b at or above offset from with the largest timestamp, as far
+// as it looks into b. If there is none, ok is false.
 func (u unpacker) newest(ctx context.Context, b recordbatch.Batch, from int64) (found stamped, ok bool, err error) {
 	err = u.walkRecords(ctx, b, func(r seen) error {
 		if r.offset >= from && (!ok || r.timestamp > found.timestamp) {

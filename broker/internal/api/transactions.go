@@ -12,8 +12,9 @@ import (
 	"lockstep/broker/internal/transaction"
 )
 
-// Transactions take three kinds of nodes: the coordinator of the transactional id, the leaders of the shards that take part, and the
-// coordinators of the groups that get offsets. They talk by rafttransport.ServiceTransactions.
+// Transactions take three kinds of nodes. These are the coordinator of the transactional id, the
+// leaders of the shards that take part, and the coordinators of the groups that get offsets. They
+// talk by rafttransport.ServiceTransactions.
 //
 // A transactional id's coordinator is the leader of the shard that group.ShardOf names, as for a group. Its producer ids,
 // modulo the number of shards, are that shard's number. So whoever has a batch finds the coordinator.
@@ -44,6 +45,7 @@ type inquiry struct {
 
 // verify asks the coordinator whether partitions, and groups, take part now.
 type verify struct {
+	ID       *string `json:",omitempty"` // the transactional id that the client names
 	Producer transaction.Producer
 	Parts    []transaction.Part `json:",omitempty"`
 	Groups   []string           `json:",omitempty"`
@@ -61,6 +63,7 @@ type abort struct {
 
 type transactionAnswer struct {
 	Number int64              `json:",omitempty"` // of the producer's transaction
+	First  bool               `json:",omitempty"` // with the groups
 	Now    bool               `json:",omitempty"`
 	Parts  []transaction.Part `json:",omitempty"` // that take part in it
 	Code   int16              `json:",omitempty"` // Kafka's error
@@ -118,9 +121,9 @@ func (a *API) answerHere(ctx context.Context, q inquiry) (answer transactionAnsw
 	case q.Verify != nil:
 		v := q.Verify
 		if v.Join {
-			answer.Number, err = c.Join(ctx, v.Producer, v.Parts, v.Groups)
+			answer.Number, err = c.Join(ctx, v.ID, v.Producer, v.Parts, v.Groups)
 		} else {
-			answer.Number, err = c.Verify(ctx, v.Producer, v.Parts, v.Groups)
+			answer.Number, answer.First, err = c.Verify(ctx, v.ID, v.Producer, v.Parts, v.Groups)
 		}
 	case q.Ending != nil:
 		answer.Now, err = c.Ending(ctx, q.Ending.Producer, q.Ending.Number)
@@ -199,4 +202,13 @@ func asOlder(err error, knows bool) error {
 		return fmt.Errorf("%w: %w", kerr.InvalidProducerEpoch, err)
 	}
 	return err
+}
+
+// outsideTransaction is what a client is told whose records or offsets belong to no open transaction of its producer. Who knows
+// TRANSACTION_ABORTABLE aborts after it, and goes on (KIP-890). Others take this for the end of their producer.
+func outsideTransaction(err error, knows bool) error {
+	if knows && kafkaError(err) == kerr.InvalidTxnState {
+		return fmt.Errorf("%w: %w", kerr.TransactionAbortable, err)
+	}
+	return asOlder(err, false)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"lockstep/broker/internal/access"
+	"lockstep/broker/internal/config"
 	"lockstep/broker/internal/controller"
 	"lockstep/broker/internal/login"
 )
@@ -92,6 +93,31 @@ func TestAlterUsers(t *testing.T) {
 	if len(described) != 2 || described[0].User != "alice" || len(described[0].CredentialInfos) != 2 || described[0].CredentialInfos[1].Iterations != 16384 ||
 		len(described[1].CredentialInfos) != 1 || described[1].CredentialInfos[0].Mechanism != 2 {
 		t.Errorf("described: %+v", described)
+	}
+}
+
+// TestUsersAreNotForAll: librdkafka crashes at an error for the whole answer, so each user has it.
+func TestUsersAreNotForAll(t *testing.T) {
+	n := newNode(t, asFollower)
+	n.cluster.users = map[string]*controller.User{"old": {}}
+	n.close(config.AuthorizerOn)
+	for _, names := range [][]string{nil, {"old", "gone"}} {
+		req, want := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), names
+		for _, name := range names {
+			req.Users = append(req.Users, kmsg.DescribeUserSCRAMCredentialsRequestUser{Name: name})
+		}
+		if names == nil {
+			want = []string{""}
+		}
+		got := askFor[*kmsg.DescribeUserSCRAMCredentialsResponse](n, Normal, req)
+		if got.ErrorCode != 0 || len(got.Results) != len(want) {
+			t.Fatalf("asked for %q: %+v", names, got)
+		}
+		for i, r := range got.Results {
+			if r.User != want[i] || r.ErrorCode != clusterRefused || r.ErrorMessage == nil || len(r.CredentialInfos) != 0 {
+				t.Errorf("asked for %q: %+v", names, r)
+			}
+		}
 	}
 }
 

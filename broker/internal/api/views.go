@@ -59,6 +59,7 @@ type replica interface {
 	ReadIndex(ctx context.Context) error
 	Leadership() int
 	OpenTransactions(before int64) []partition.OpenTransaction
+	AbortStray(ctx context.Context, stray partition.OpenTransaction, number int64, epochBase int32) (aborted bool, err error)
 	EndTransaction(ctx context.Context, end shard.TransactionEnd, parts []shard.TransactionPart) error
 	DeleteRecords(ctx context.Context, k partition.Key, offset int64) (int64, error)
 	Log(k partition.Key) partitionLog
@@ -80,6 +81,7 @@ type partitionLog interface {
 	InTransaction(b recordbatch.Batch) bool
 	ActiveProducers() []partition.ActiveProducer
 	EpochEnd(epoch int32) (int32, int64)
+	FirstVisible(from int64) (int64, error)
 	OffsetForTimestamp(ts, from int64) (recordbatch.Batch, error)
 	MaxTimestamp(from int64) (recordbatch.Batch, error)
 	Watch(w partition.Waker)

@@ -50,10 +50,72 @@ func TestWrongFiles(t *testing.T) {
 		{[]string{written("cert.pem", cert), written("key.pem", bytes.ReplaceAll(key, []byte("PRIVATE"), []byte("ENCRYPTED PRIVATE")))}, nil, "the key has a password"},
 		{[]string{node}, []string{written("key.pem", key)}, "holds no certificate that can be read"},
 	} {
-		_, err := Open(Files{test.key, test.trust}, slog.New(slog.DiscardHandler))
+		_, err := Open(Files{Key: test.key, Trust: test.trust}, slog.New(slog.DiscardHandler))
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%v, trusting %v: %v, want %q", test.key, test.trust, err, test.want)
 		}
+	}
+}
+
+// TestHosts: a node says which hosts its certificate lacks, also when that is renewed.
+func TestHosts(t *testing.T) {
+	ca, file := certstest.NewCA(t), filepath.Join(t.TempDir(), "node.pem")
+	var log bytes.Buffer
+	ca.Write(t, file, time.Now().Add(time.Hour), "host1")
+	s, err := Open(Files{Key: []string{file}, Hosts: []string{"host1", "localhost"}}, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := log.String(); !strings.Contains(got, "hosts=[localhost] certificate=host1") {
+		t.Errorf("logged: %s", got)
+	}
+	log.Reset()
+	ca.Write(t, file, time.Now().Add(time.Hour), "localhost")
+	s.look()
+	if got := log.String(); !strings.Contains(got, "hosts=[host1] certificate=localhost") {
+		t.Errorf("logged: %s", got)
+	}
+}
+
+// TestRenewalForNodes: a certificate that shuts the node out from the others is not taken. A new CA is, once it is trusted.
+func TestRenewalForNodes(t *testing.T) {
+	ca, next := certstest.NewCA(t), certstest.NewCA(t)
+	file, trust, hour := filepath.Join(t.TempDir(), "node.pem"), filepath.Join(t.TempDir(), "ca.pem"), time.Now().Add(time.Hour)
+	trusting := func(all ...*certstest.CA) {
+		var text []byte
+		for _, one := range all {
+			of, err := os.ReadFile(one.File)
+			if err != nil {
+				t.Fatal(err)
+			}
+			text = append(text, of...)
+		}
+		if err := os.WriteFile(trust, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	trusting(ca)
+	ca.Write(t, file, hour, "node1")
+	var log bytes.Buffer
+	s, err := Open(Files{Key: []string{file}, Trust: []string{trust}, Node: "node1"}, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	was := s.current.Load()
+	for write, want := range map[*certstest.CA]string{ca: "has no subjectAltName node1", next: "is not trusted"} {
+		name := map[*certstest.CA]string{ca: "other", next: "node1"}[write]
+		write.Write(t, file, hour, name)
+		s.look()
+		s.look()
+		if got := log.String(); s.current.Load() != was || !strings.Contains(got, "other nodes would refuse this one") || !strings.Contains(got, want) {
+			t.Errorf("a certificate for %s is taken, or the log does not say %q: %s", name, want, got)
+		}
+	}
+	trusting(ca, next)
+	next.Write(t, file, hour, "node1")
+	s.look()
+	if s.current.Load() == was {
+		t.Errorf("the new CA is trusted, and its certificate not taken: %s", &log)
 	}
 }
 

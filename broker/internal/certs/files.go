@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -15,6 +16,8 @@ import (
 type Files struct {
 	Key   []string // the node's key, its certificate and those between that and the CA, in one file or several
 	Trust []string // certificates of CAs; none: nobody else's certificate is trusted
+	Node  string   // not a file either, but the host by which other nodes know this one; "": none asks for its certificate
+	Hosts []string // not files, but what clients are told to connect to: the certificate should name them
 }
 
 // material is what the files hold.
@@ -82,4 +85,36 @@ func (m *material) verify(chain []*x509.Certificate, usages ...x509.ExtKeyUsage)
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: m.trusted, Intermediates: between, KeyUsages: usages})
 	return err
+}
+
+// names returns an error unless a chain begins with a trusted certificate for one of the hosts.
+// Public CAs make none any more for clients, so one for servers does as well.
+func (m *material) names(chain []*x509.Certificate, hosts ...string) error {
+	if err := m.trusts(chain, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(hosts, func(host string) bool { return chain[0].VerifyHostname(host) == nil }) {
+		return fmt.Errorf("its certificate is for %q, and has no subjectAltName %s (see --peer-names)", owner(chain[0]), strings.Join(hosts, " or "))
+	}
+	return nil
+}
+
+func (m *material) trusts(chain []*x509.Certificate, usages ...x509.ExtKeyUsage) error {
+	if err := m.verify(chain, usages...); err != nil {
+		return fmt.Errorf("the certificate for %q is not trusted (see --ssl-truststore-location): %w", owner(chain[0]), err)
+	}
+	return nil
+}
+
+// ownNames returns why other nodes would refuse the node's own certificate, if it should be for host.
+func (m *material) ownNames(host string) error {
+	var chain []*x509.Certificate
+	for _, der := range m.own.Certificate {
+		c, err := x509.ParseCertificate(der)
+		if err != nil {
+			return fmt.Errorf("read the node's own certificates: %w", err)
+		}
+		chain = append(chain, c)
+	}
+	return m.names(chain, host)
 }

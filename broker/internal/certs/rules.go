@@ -3,6 +3,7 @@ package certs
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -30,13 +31,32 @@ func ParseRules(text string) (all Rules, err error) {
 		rest = strings.TrimSpace(rest[len(parts[0]):])
 		r := rule{replacement: parts[3], letters: parts[4]}
 		if parts[1] == "" {
-			if r.pattern, err = regexp.Compile(`^(?:` + parts[2] + `)$`); err != nil {
+			if r.pattern, err = whole(parts[2], r.replacement); err != nil {
 				return nil, fmt.Errorf("--ssl-principal-mapping-rules: %w", err)
 			}
 		}
 		all = append(all, r)
 	}
 	return all, nil
+}
+
+// group is a reference in a replacement: $1 or ${name}, and not \$1.
+var group = regexp.MustCompile(`\\.|\$(\d)|\$\{(\w+)\}`)
+
+// whole returns a pattern that only whole subjects fit. It refuses a replacement that takes a part
+// which the pattern does not have: all clients would get one name.
+func whole(pattern, replacement string) (*regexp.Regexp, error) {
+	given, err := regexp.Compile(pattern) // its error has the pattern as it was written
+	if err != nil {
+		return nil, err
+	}
+	for _, ref := range group.FindAllStringSubmatch(replacement, -1) {
+		number, name := ref[1], ref[2]
+		if number > "0" && given.NumSubexp() == 0 || name != "" && given.SubexpIndex(name) < 0 {
+			return nil, fmt.Errorf("the name has %s, and %q has no such part in parentheses", ref[0], pattern)
+		}
+	}
+	return regexp.Compile(`^(?:` + pattern + `)$`)
 }
 
 // Name returns the name that the first rule makes which fits; false if none does.
@@ -49,7 +69,7 @@ func (r Rules) Name(subject string) (string, bool) {
 		if groups == nil {
 			continue
 		}
-		name := fill(rule.replacement, groups)
+		name := fill(rule.replacement, groups, rule.pattern.SubexpNames())
 		switch rule.letters {
 		case "L":
 			name = strings.ToLower(name)
@@ -61,8 +81,9 @@ func (r Rules) Name(subject string) (string, bool) {
 	return "", false
 }
 
-// fill puts groups in the place of $1 and so on, as Java does: $12 is the first one and a 2 if there are fewer than twelve.
-func fill(replacement string, groups []string) string {
+// fill puts groups in the place of $1, ${name} and so on, as Java does. $12 is the first one and a
+// 2 if there are fewer than twelve.
+func fill(replacement string, groups, names []string) string {
 	var out strings.Builder
 	for i := 0; i < len(replacement); i++ {
 		digit := func(at int) int {
@@ -81,6 +102,12 @@ func fill(replacement string, groups []string) string {
 				n = n*10 + digit(i+1)
 			}
 			out.WriteString(groups[n])
+		case c == '$' && strings.HasPrefix(replacement[i+1:], "{"):
+			name, _, _ := strings.Cut(replacement[i+2:], "}")
+			i += len("{}") + len(name)
+			if at := slices.Index(names, name); name != "" && at > 0 {
+				out.WriteString(groups[at])
+			}
 		default:
 			out.WriteByte(c)
 		}

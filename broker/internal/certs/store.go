@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// lookEvery is how often the files are read. A file that is just being written counts as wrong only when
-// it is found so twice, so a renewal takes at most twice as long.
+// lookEvery is how often the files are read. A file that is just being written counts as wrong only
+// when it is found so twice. So a renewal takes at most twice as long.
 const lookEvery = 4 * time.Second
 
 // Store has the newest certificates that can be used.
@@ -46,7 +46,17 @@ func Open(files Files, log *slog.Logger) (*Store, error) {
 		log.Error("others will refuse this node's certificate: renew it", "files", files.Key, "err", err)
 	}
 	s.current.Store(m)
+	s.compare(m)
 	return s, nil
+}
+
+// compare logs which hosts the certificate does not name, although clients look for them there.
+func (s *Store) compare(m *material) {
+	missing := slices.DeleteFunc(slices.Clone(s.files.Hosts), func(host string) bool { return m.own.Leaf.VerifyHostname(host) == nil })
+	if len(missing) > 0 {
+		s.log.Warn("clients are told to connect to hosts that the node's certificate does not name, and will refuse it: add them as subjectAltName, or see --advertised-listeners and --advertised-local-listeners",
+			"hosts", missing, "certificate", owner(m.own.Leaf))
+	}
 }
 
 // outOfDate returns an error if the certificate does not hold today.
@@ -87,18 +97,33 @@ func (s *Store) look() {
 		if err = m.parse(s.files); err == nil {
 			err = s.outOfDate(m)
 		}
+		if err == nil {
+			err = s.shutsOut(old, m)
+		}
 	}
 	switch {
 	case err == nil:
 		s.wrong = ""
 		s.current.Store(m)
 		s.log.Info("new connections use the renewed certificates", "files", s.files.Key, "until", day(m.own.Leaf.NotAfter))
+		s.compare(m)
 	case s.wrong != err.Error():
 		s.wrong, s.told = err.Error(), false
 	case !s.told:
 		s.told = true
 		s.log.Error(fmt.Sprintf("%v; the old certificates stay in use until %s", err, day(old.own.Leaf.NotAfter)))
 	}
+}
+
+// shutsOut returns an error if other nodes would refuse the new certificate, and take the old one.
+func (s *Store) shutsOut(old, next *material) error {
+	if s.files.Node == "" || old.ownNames(s.files.Node) != nil {
+		return nil
+	}
+	if err := next.ownNames(s.files.Node); err != nil {
+		return fmt.Errorf("other nodes would refuse this one: %w", err)
+	}
+	return nil
 }
 
 // remind logs once a day that the certificate ends, when no more than a tenth of its time is left. Who renews by a program
@@ -120,7 +145,7 @@ func (s *Store) Server(auth tls.ClientAuthType) *tls.Config {
 		if len(state.PeerCertificates) == 0 { // auth judges that
 			return nil
 		}
-		return s.trusts(state, x509.ExtKeyUsageClientAuth)
+		return s.current.Load().trusts(state.PeerCertificates, x509.ExtKeyUsageClientAuth)
 	}
 	return c
 }
@@ -132,13 +157,6 @@ func (s *Store) config() *tls.Config {
 		DynamicRecordSizingDisabled: true, // connections last, and carry much
 		GetCertificate:              func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &s.current.Load().own, nil },
 	}
-}
-
-func (s *Store) trusts(state tls.ConnectionState, usages ...x509.ExtKeyUsage) error {
-	if err := s.current.Load().verify(state.PeerCertificates, usages...); err != nil {
-		return fmt.Errorf("the certificate for %q is not trusted (see --ssl-truststore-location): %w", owner(state.PeerCertificates[0]), err)
-	}
-	return nil
 }
 
 // owner returns for whom a certificate is.
@@ -163,28 +181,10 @@ func (s *Store) Peer(verify func(tls.ConnectionState) error) *tls.Config {
 	return c
 }
 
-// Names returns an error unless the other end has a trusted certificate for one of the hosts. Public CAs make none any more
-// for clients, so one for servers does as well.
+// Names returns an error unless the other end has a trusted certificate for one of the hosts.
 func (s *Store) Names(state tls.ConnectionState, hosts ...string) error {
-	if err := s.trusts(state, x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth); err != nil {
-		return err
-	}
-	own := state.PeerCertificates[0]
-	if !slices.ContainsFunc(hosts, func(host string) bool { return own.VerifyHostname(host) == nil }) {
-		return fmt.Errorf("its certificate is for %q, and has no subjectAltName %s (see --peer-names)", owner(own), strings.Join(hosts, " or "))
-	}
-	return nil
+	return s.current.Load().names(state.PeerCertificates, hosts...)
 }
 
 // OwnNames returns why other nodes would refuse this one's certificate, if it should be for host.
-func (s *Store) OwnNames(host string) error {
-	var state tls.ConnectionState
-	for _, der := range s.current.Load().own.Certificate {
-		c, err := x509.ParseCertificate(der)
-		if err != nil {
-			return fmt.Errorf("read the node's own certificates: %w", err)
-		}
-		state.PeerCertificates = append(state.PeerCertificates, c)
-	}
-	return s.Names(state, host)
-}
+func (s *Store) OwnNames(host string) error { return s.current.Load().ownNames(host) }

@@ -50,6 +50,10 @@ func TestRules(t *testing.T) {
 		{`RULE:CN=(.*?),OU=Ops\/Dev.*/\$1\/$12$3/`, "$1/Alice2$3"},
 		{"RULE:Alice/x/,RULE:.*,(O=.*)$/$1/", `O=Example\, Inc.`}, // the whole subject must fit
 		{"RULE:CN=bob.*/bob/", ""},
+		{"RULE:CN=(?<who>\\w+),.*/${who}-1/", "Alice-1"},
+		{"RULE:CN=.*/$1/", `the name has $1, and "CN=.*" has no such part`},
+		{"RULE:CN=(.*)/${who}/", "the name has ${who}, and"},
+		{`RULE:CN=.*/a\$1$0/`, "a$1" + alice},
 		{"RULE:CN=(.*", "is not of the form"},
 		{"RULE:CN=(/x/", "missing closing )"},
 		{"default", "is not of the form"},

@@ -15,11 +15,11 @@ func Of(p []byte) uint32 { return crc32.Update(0, castagnoli, p) }
 // Update is the CRC-32C of what crc is of, followed by p.
 func Update(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
-// Combine is the CRC-32C of A followed by B, given those of A and of B and the
-// length of B in bytes, 0 to 2^32-1. It takes some 50 ns, whatever the length.
+// Combine is the CRC-32C of A followed by B. It needs those of A and of B, and the length of B in
+// bytes, 0 to 2^32-1. It takes some 50 ns, whatever the length.
 //
-// A checksum is the remainder of a polynomial modulo P over GF(2), so A's is
-// multiplied by x to the power of the bits that follow; as zlib's crc32_combine.
+// A checksum is the remainder of a polynomial modulo P over GF(2). So A's is multiplied by x to the
+// power of the bits that follow, as zlib's crc32_combine does.
 func Combine(a, b uint32, lenB int) uint32 {
 	for k := 0; lenB > 0; k, lenB = k+1, lenB>>8 {
 		if i := lenB & 0xff; i > 0 {

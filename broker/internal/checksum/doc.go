@@ -1,11 +1,9 @@
-// Package checksum knows how the CRC-32C of bytes follows from those of their
-// parts (Combine), and how a Raft entry carries the one of its data (Attach,
-// Attached), so that what is known once need not be computed again.
+// Package checksum spares computing a known CRC-32C again. Combine works it out from those of the
+// parts. Attach and Attached have a Raft entry carry the one of its data.
 //
-// A record batch passes through many hands that all want a checksum of it: the
-// producer's in its header is verified, each replica's log stores one, each
-// frame between nodes has one. Only two of them read the bytes: the leader, when
-// it verifies what a producer has sent, and a follower, when it verifies a frame.
+// A record batch needs a checksum in many places. The producer's in its header is verified, each
+// replica's log stores one, and each frame between nodes has one. Only two of them read the bytes:
+// the leader, when it verifies what a producer has sent, and a follower, when it verifies a frame.
 // All others combine:
 //
 //	producer's CRC ─▶ blob's ─▶ entry's extension ─▶ frame of the leader's log
@@ -13,7 +11,6 @@
 //	                                   └─▶ frame to a follower ─▶ frame of its log
 //	                                            (verified)
 //
-// Combining also guards more: were a byte changed in memory after it was
-// verified, a checksum that is computed anew would cover for it, and one that
-// was combined does not match any more.
+// Combining also guards more. If a byte changes in memory after it was verified, a combined
+// checksum does not match any more. One that is computed again would hide the change.
 package checksum

@@ -18,6 +18,9 @@ type Cleaner struct {
 	// it is nil nobody knows, and transactional batches stay whole.
 	Aborted func(recordbatch.Batch) bool
 
+	// ForgetsAborted says that the markers of aborted transactions may go, as those of committed ones do.
+	ForgetsAborted bool
+
 	first, end int64    // offsets of the dirty part
 	next       int64    // of them, all below are known
 	old        []uint64 // a bit for each of these offsets: its key has a newer record
@@ -171,6 +174,9 @@ func (c *Cleaner) Clean(out, batches []byte) (cleaned []byte, changed bool, err 
 	return out, changed, nil
 }
 
+// Leave says that damaged batches stay, in place of Clean. They may hold values that tombstones after them delete.
+func (c *Cleaner) Leave() { c.Stats.Unread, c.unread = c.Stats.Unread+1, true }
+
 // next cuts the first batch off.
 func next(batches []byte) (b recordbatch.Batch, rest []byte, err error) {
 	if b, rest, err = recordbatch.Next(batches); err == nil && len(b) < recordbatch.HeaderLen {
@@ -185,12 +191,12 @@ func (c *Cleaner) clean(out []byte, b recordbatch.Batch) (_ []byte, whole bool) 
 		return out, true
 	}
 	if b.IsControl() {
-		// Readers need the markers of aborted transactions, by which they know where to go on.
+		// Whoever is told of an aborted transaction needs its marker to know where to go on. So both go together.
 		commit, marker := b.Marker()
-		if !marker || !commit {
+		if !marker || !commit && !c.ForgetsAborted {
 			return out, true
 		}
-		if b.BaseOffset() >= c.tombstones {
+		if b.BaseOffset() >= c.tombstones || !commit && c.unread { // what could not be read may have records of the transaction
 			c.Stats.Tombstones++
 			return out, true
 		}

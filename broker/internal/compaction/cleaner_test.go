@@ -165,7 +165,7 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// TestMarkersWait: the marker of a committed transaction goes with the tombstones. That of an aborted one stays.
+// TestMarkersWait: markers go with the tombstones. Those of aborted transactions stay where some node needs them.
 func TestMarkersWait(t *testing.T) {
 	var batches []byte
 	for offset, commit := range []bool{true, false, true} {
@@ -175,12 +175,31 @@ func TestMarkersWait(t *testing.T) {
 	}
 	c := NewCleaner(1<<16, unbounded)
 	c.Begin(3, 3)
-	for _, test := range []struct{ tombstones, left int }{{0, 3}, {2, 2}, {3, 1}} {
-		c.Filter(int64(test.tombstones))
+	for _, test := range []struct {
+		forgets                   bool
+		tombstones, left, waiting int64
+	}{{false, 0, 3, 2}, {false, 2, 2, 1}, {false, 3, 1, 0}, {true, 0, 3, 3}, {true, 2, 1, 1}, {true, 3, 0, 0}} {
+		c.ForgetsAborted = test.forgets
+		c.Filter(test.tombstones)
 		c.Stats = Stats{}
-		if n, _ := recordbatch.Count(clean(t, c, batches)); int(n) != test.left || c.Stats.Tombstones != n-1 {
-			t.Errorf("tombstones below %d go: %d markers stay, of which %d wait", test.tombstones, n, c.Stats.Tombstones)
+		if n, _ := recordbatch.Count(clean(t, c, batches)); n != test.left || c.Stats.Tombstones != test.waiting {
+			t.Errorf("%+v: %d markers stay, of which %d wait", test, n, c.Stats.Tombstones)
 		}
+	}
+}
+
+// TestMarkersOfWhatStays: while damaged batches stay, records of aborted transactions may be among them.
+func TestMarkersOfWhatStays(t *testing.T) {
+	c := NewCleaner(1<<16, unbounded)
+	c.ForgetsAborted = true
+	c.Begin(1, 1)
+	c.Filter(1)
+	if left := clean(t, c, recordbatch.NewMarker(1, 0, false, 0, 0)); len(left) > 0 {
+		t.Error("the marker stays although nothing is damaged")
+	}
+	c.Leave()
+	if left := clean(t, c, recordbatch.NewMarker(1, 0, false, 0, 0)); len(left) == 0 {
+		t.Error("the marker goes")
 	}
 }
 

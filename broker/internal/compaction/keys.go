@@ -8,10 +8,11 @@ import (
 
 // Keys maps keys to the newest offset of each. Its memory has a bound, so it may become full.
 //
-// Instead of a key it holds two hashes of 61 bits. Each is a polynomial of the key's bytes, taken at a secret point
-// that is drawn anew for every round (Carter and Wegman, "Universal classes of hash functions"). Whatever keys clients
-// choose, two different ones of n bytes have the same name with a probability of at most (n/7+2)² in 2¹²². For a
-// million keys of 100 bytes that is one round in 2⁷⁴. SHA-256 takes many times as long.
+// Instead of a key it holds two hashes of 61 bits. Each is a polynomial of the key's bytes, taken
+// at a secret point that is drawn again for every round. That is Carter and Wegman's, "Universal
+// classes of hash functions". Whatever keys clients choose, two different ones of n bytes have the
+// same name with a probability of at most (n/7+2)² in 2¹²². For a million keys of 100 bytes that is
+// one round in 2⁷⁴. SHA-256 takes many times as long.
 type Keys struct {
 	slots  []slot // a part of memory
 	memory []slot

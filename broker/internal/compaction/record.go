@@ -39,7 +39,7 @@ func (w *walk) sound() bool { return !w.bad && w.n == w.b.NumRecords() }
 // record is what compaction looks at of a record.
 type record struct {
 	delta     int64 // of its offset
-	timestamp int64 // likewise
+	timestamp int64 // the same
 	key       []byte
 	keyed     bool
 	tombstone bool // it has no value

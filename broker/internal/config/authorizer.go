@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -48,6 +49,8 @@ func (c *Config) validateAuthorizer() error {
 	return nil
 }
 
+var anotherUser = regexp.MustCompile(`,\s*User:`)
+
 // superUsers reads User:a;User:b. Names of certificates have commas.
 func superUsers(to *[]string) value[[]string] {
 	return value[[]string]{
@@ -57,8 +60,9 @@ func superUsers(to *[]string) value[[]string] {
 				if user = strings.TrimSpace(user); user == "" {
 					continue
 				}
-				if name, ok := strings.CutPrefix(user, "User:"); !ok || name == "" {
-					return nil, errors.New("write users as User:alice;User:bob")
+				// Names have commas, but hardly in front of another user.
+				if name, ok := strings.CutPrefix(user, "User:"); !ok || name == "" || anotherUser.MatchString(name) {
+					return nil, errors.New("write users as User:alice;User:bob, with semicolons between")
 				}
 				all = append(all, user)
 			}

@@ -41,7 +41,9 @@ func TestSuperUsers(t *testing.T) {
 	if err := v.Set("User:CN=a,O=b; User:ANONYMOUS;"); err != nil || len(c.SuperUsers) != 2 || v.String() != "User:CN=a,O=b;User:ANONYMOUS" {
 		t.Errorf("%q, %v", v.String(), err)
 	}
-	if err := v.Set("alice"); err == nil {
-		t.Error("alice has no type")
+	for _, wrong := range []string{"alice", "User:alice;bob", "User:alice,User:bob", "User:alice, User:bob"} {
+		if err := v.Set(wrong); err == nil {
+			t.Errorf("%s is taken", wrong)
+		}
 	}
 }

@@ -15,9 +15,9 @@ type Config struct {
 
 	// Lists of listeners as Kafka's users write them. Listeners and LocalListeners read them.
 	Listen          string // host:port or NAME://host:port,… of the listeners for ordinary clients
-	LocalListen     string // likewise of the local-read listeners; "" for none
+	LocalListen     string // the same of the local-read listeners; "" for none
 	Advertised      string // what clients are told; "" is derived from Listen
-	AdvertisedLocal string // likewise for LocalListen
+	AdvertisedLocal string // the same for LocalListen
 	Protocols       string // NAME:PROTOCOL,… for listeners whose names are no protocols
 
 	MaxConnectionsPerIP int // of clients; 0: any number
@@ -63,12 +63,15 @@ type Config struct {
 	SegmentBytes   int64         // size of the files of a shard's log, and how much is written between snapshots
 	DiskReserve    int64         // bytes of the disk that records leave free; 0: as LeftFree says
 	RetentionMS    int64         // of topics that do not say: how old records get, in milliseconds; -1: any age
-	RetentionBytes int64         // likewise: how many bytes of records a partition keeps; -1: all
+	RetentionBytes int64         // the same: how many bytes of records a partition keeps; -1: all
 	RetentionCheck time.Duration // how often records that are too old or too many are looked for, and segments freed
 
 	CompactionMemory int64 // bytes that the keys of a partition may take while it is compacted
+	DamageCheck      int64 // bytes of the logs' files that are read again in a second, to find what the disk has damaged; 0: none
 
-	OffsetsRetention time.Duration // how long committed offsets are kept that no group uses; 0: for ever
+	OffsetsRetention          time.Duration // how long committed offsets are kept that no group uses; 0: for ever
+	TransactionalIDExpiration time.Duration // how long transactional ids are known that no producer uses
+	ProducerIDExpiration      time.Duration // how long idempotent producers are known that write nothing
 
 	LevelDelay time.Duration // how long all nodes must have supported a higher cluster level before it rises
 	LevelMax   int           // the highest level that this node says it supports; 0: the highest it knows
@@ -89,8 +92,8 @@ const (
 	Linearizable = "linearizable" // a read sees every write that was acknowledged before it began
 )
 
-// LeftFree returns how many bytes of the disk records leave free: by default a small log file for each
-// shard and one more, and room for snapshots.
+// LeftFree returns how many bytes of the disk records leave free. By default that is a small log
+// file for each shard and one more, and room for snapshots.
 func (c *Config) LeftFree() int64 {
 	const snapshots = 4 << 20
 	if c.DiskReserve > 0 {

@@ -176,6 +176,9 @@ func splitAddress(address string) (host string, port int32, err error) {
 	return host, int32(number), nil
 }
 
+// secureName is of a listener that nobody means to be open.
+var secureName = regexp.MustCompile(`^(SASL|SSL|TLS)`)
+
 func (c *Config) validateListeners() error {
 	all, err := c.AllListeners()
 	if err != nil {
@@ -185,6 +188,8 @@ func (c *Config) validateListeners() error {
 	taken := map[string]string{}
 	for _, l := range all {
 		switch other, twice := taken[l.Address]; {
+		case l.Protocol == "" && secureName.MatchString(l.Name):
+			return fmt.Errorf("listener %s has no protocol: use one of %s, or add %s:SASL_SSL to --listener-security-protocol-map", l.Name, strings.Join(protocols, ", "), l.Name)
 		case l.Protocol == "" && first >= 0:
 			return fmt.Errorf("listener %s has no protocol: add %s:%s to --listener-security-protocol-map, or %s:PLAINTEXT", l.Name, l.Name, all[first].Protocol, l.Name)
 		case l.Port == 0:

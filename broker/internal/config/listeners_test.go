@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -70,6 +71,8 @@ func TestProtocols(t *testing.T) {
 		{"PLAINTEXT://:9092", "SSL://:9192", "", "set --ssl-keystore-location"},
 		{"SSL://:9092,DOCKER://:29092", "", "", "listener DOCKER has no protocol: add DOCKER:SSL to --listener-security-protocol-map, or DOCKER:PLAINTEXT"},
 		{"SASL_PLAINTEXT://:9092", "", "", ""},
+		{"SASL-SSL://:9092", "", "", "listener SASL-SSL has no protocol: use one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL, or add SASL-SSL:SASL_SSL"},
+		{"TLS://:9092", "", "TLS:PLAINTEXT", ""},
 		{"SASL_PLAINTEXT://:9092,DOCKER://:29092", "", "", "listener DOCKER has no protocol: add DOCKER:SASL_PLAINTEXT to --listener-security-protocol-map, or DOCKER:PLAINTEXT"},
 		{":9092", "sasl_ssl://:9192", "", "set --ssl-keystore-location"},
 		{":9092,EXTERNAL://:9093", "", "EXTERNAL:SASL_SSL", "set --ssl-keystore-location"},
@@ -100,6 +103,9 @@ func TestTLSSettings(t *testing.T) {
 	if err != nil || len(all) != 3 || !all[0].TLS() || all[1].TLS() || !all[2].TLS() || all[2].Name != ssl || all[2].Host != "host1" {
 		t.Errorf("%+v, %v", all, err)
 	}
+	if got := c.TLSHosts(); !slices.Equal(got, []string{"localhost", "host1"}) {
+		t.Errorf("clients connect by TLS to %v", got)
+	}
 	if got, want := Kafka("listener.security.protocol.map")(c), "EXTERNAL:SSL,INTERNAL:PLAINTEXT,SSL:SSL"; got != want {
 		t.Errorf("the protocols are %s, not %s", got, want)
 	}
@@ -114,6 +120,16 @@ func TestTLSSettings(t *testing.T) {
 	c.Protocols, c.Truststore = "EXTERNAL:SASL_SSL,INTERNAL:PLAINTEXT", nil
 	if err := c.Validate(); err != nil {
 		t.Errorf("who logs in needs no certificate: %v", err)
+	}
+	for when, want := range map[string]string{"": plaintext, PeerTLSOff: plaintext, PeerTLSAllow: plaintext, PeerTLSRequired: ssl} {
+		c.PeerTLS, c.NodeID = when, 2
+		c.Peers, c.PeerNames = map[int32]string{1: "host1:1", 2: "proxy:2"}, map[int32]string{2: "host2"}
+		if got, secured := c.PeerHost(), c.PeersSpeakTLS(); secured != (got == "host2") {
+			t.Errorf("with --peer-tls %q the certificate must be for %q", when, got)
+		}
+		if got := Kafka("security.inter.broker.protocol")(c); got != want {
+			t.Errorf("with --peer-tls %q nodes speak %s, not %s", when, got, want)
+		}
 	}
 }
 

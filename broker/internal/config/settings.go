@@ -202,7 +202,7 @@ var Sections = []Section{
 			Text:  "All nodes of the cluster, as this one dials them: 1@host1:19092,2@host2:19092,3@host3:19092. Without it the node is a cluster of its own.",
 			More:  "Which nodes there are is fixed when the cluster forms.",
 		}, {
-			Flag: "peer-tls", Default: "",
+			Flag: "peer-tls", Default: "", Kafka: []KafkaName{{"security.inter.broker.protocol", asString, betweenNodes}},
 			value: func(c *Config) Value {
 				return text("when", &c.PeerTLS).allow("off, allow or required", func(s string) bool {
 					return s == "" || s == PeerTLSOff || s == PeerTLSAllow || s == PeerTLSRequired
@@ -303,9 +303,24 @@ var Sections = []Section{
 			Text:  "How much memory the keys of a partition may take while it is compacted: some 30 bytes each. It is a sixteenth of the node's memory at most.",
 			More:  "With more keys a partition is compacted in several rounds, and each reads all that came before.",
 		}, {
+			Flag: "damage-check", Default: "4MiB",
+			value: func(c *Config) Value { return atLeast(size(&c.DamageCheck), 0) },
+			Text:  "How many bytes of old log files the node reads again in a second, to find what the disk has damaged; 0: none.",
+			More:  "It gets damaged records [from other nodes](storage.md#damage).",
+		}, {
 			Flag: "offsets-retention", Default: "7d", Kafka: []KafkaName{{"offsets.retention.minutes", asInt, nil}},
 			value: func(c *Config) Value { return atLeast(duration(&c.OffsetsRetention), 0) },
 			Text:  "How long committed offsets are kept of groups without members; 0: for ever.",
+		}, {
+			Flag: "transactional-id-expiration", Default: "7d", Kafka: []KafkaName{{"transactional.id.expiration.ms", asInt, nil}},
+			value: func(c *Config) Value { return positive(&c.TransactionalIDExpiration) },
+			Text:  "How long a transactional id is known that no producer uses. Each takes half a KB of memory on every node.",
+			More:  "The node that coordinates an id decides, so give all nodes the same value. A producer that is idle for longer has to begin anew.",
+		}, {
+			Flag: "producer-id-expiration", Default: "24h", Kafka: []KafkaName{{"producer.id.expiration.ms", asInt, nil}},
+			value: func(c *Config) Value { return positive(&c.ProducerIDExpiration) },
+			Text:  "How long a partition knows a producer that writes nothing to it. A batch that a forgotten producer sends again is stored twice. Each takes some 100 bytes of memory on every node.",
+			More:  "The partition's leader decides, so give all nodes the same value. When producers take a sixteenth of the memory, the longest silent ones are forgotten earlier. Below the cluster's [level 4](operations.md#upgrades) it is a day for all.",
 		},
 	}},
 	{"Topics and requests", []Setting{

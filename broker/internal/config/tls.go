@@ -16,9 +16,36 @@ func (c *Config) SpeaksTLS() bool {
 	return secured || c.PeersSpeakTLS() || slices.ContainsFunc(all, Listener.TLS)
 }
 
+// PeerHost returns the host that other nodes expect in this one's certificate; "" if none looks at it.
+func (c *Config) PeerHost() string {
+	if !c.PeersSpeakTLS() || len(c.Peers) < 2 {
+		return ""
+	}
+	return c.CertificateNames()[c.NodeID]
+}
+
+// TLSHosts returns the hosts that clients are told to connect to by TLS.
+func (c *Config) TLSHosts() (hosts []string) {
+	all, _ := c.AllListeners() // with an error no node starts
+	for _, l := range all {
+		if l.TLS() && !slices.Contains(hosts, l.Host) {
+			hosts = append(hosts, l.Host)
+		}
+	}
+	return hosts
+}
+
 // PeersSpeakTLS reports whether this node speaks TLS with others that do.
 func (c *Config) PeersSpeakTLS() bool {
 	return c.PeerTLS == PeerTLSAllow || c.PeerTLS == PeerTLSRequired
+}
+
+// betweenNodes is Kafka's name for what nodes speak. PLAINTEXT says that some may speak it.
+func betweenNodes(c *Config) string {
+	if c.PeerTLS == PeerTLSRequired {
+		return ssl
+	}
+	return plaintext
 }
 
 const https = "https://"

@@ -18,8 +18,8 @@ const (
 // MaxPartitions is how many a topic can have: a guard against a slip of the hand.
 const MaxPartitions = 100_000
 
-// MaxAllPartitions is how many a cluster can have: what is told of each, in metrics and
-// to clients that ask for all topics, is put together in memory.
+// MaxAllPartitions is how many a cluster can have. What is told of each, in metrics and to clients
+// that ask for all topics, is put together in memory.
 const MaxAllPartitions = 2 * MaxPartitions
 
 // MaxOtherRequestBytes is the longest request of any API but Produce: decoded, most of a

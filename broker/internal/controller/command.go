@@ -24,7 +24,7 @@ type command struct {
 	Configs    *alterConfigs     `json:",omitempty"`
 	Producers  *allocateIDs      `json:",omitempty"`
 	Users      *alterUsers       `json:",omitempty"` // from accessLevel on
-	Quotas     *alterQuotas      `json:",omitempty"` // likewise
+	Quotas     *alterQuotas      `json:",omitempty"` // the same
 	ACLs       *changeACLs       `json:",omitempty"` // from accessLevel on
 }
 
@@ -48,8 +48,8 @@ type createPartitions struct {
 	Total  int32
 	Shards uint32
 	Most   int      `json:",omitempty"` // see createTopic
-	In     []uint32 `json:",omitempty"` // likewise, of the new partitions
-	Terms  []int32  `json:",omitempty"` // likewise
+	In     []uint32 `json:",omitempty"` // the same, of the new partitions
+	Terms  []int32  `json:",omitempty"` // the same
 }
 
 type alterConfigs struct {

@@ -82,9 +82,9 @@ func (c *Controller) Topics() []*Topic {
 // Deleted reports whether a topic is known to have been deleted.
 func (c *Controller) Deleted(id partition.TopicID) bool { return c.Machine.now.Load().deleted.get(id) }
 
-// Brokers returns this node and all others that are registered, ascending by id. A node
-// that hears no majority of them has most likely been cut off itself: it calls nobody
-// dead, so that its clients learn of the others from it and go to them.
+// Brokers returns this node and all others that are registered, ascending by id. A node that hears
+// no majority of them has most likely been cut off itself. It calls nobody dead, so that its
+// clients learn of the others from it and go to them.
 func (c *Controller) Brokers() []Broker {
 	all := []Broker{c.Self}
 	for id, b := range c.Machine.now.Load().Brokers {

@@ -118,7 +118,8 @@ func (c *Controller) EndingByID(id partition.TopicID) *Topic {
 }
 
 // DeleteTopics begins to delete topics: no node finds them any more, and AwaitDeleted waits for the
-// rest. Each has its own error: kerr.UnknownTopicID when another has deleted it; this node knows of it then.
+// rest. Each has its own error: kerr.UnknownTopicID when another has deleted it; this node knows of it then. Where a change was tried
+// again, that may have been this request. So whoever asks must have heard of all deletions before it.
 func (c *Controller) DeleteTopics(ctx context.Context, ids []partition.TopicID) []error {
 	errs := make([]error, len(ids))
 	if c.Level() < 2 {

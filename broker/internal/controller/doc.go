@@ -1,12 +1,11 @@
 // Package controller keeps the cluster's metadata: its brokers, its topics and
 // their configs, and in which shard each partition lives.
 //
-// It is a state machine in shard 0, and every node has a replica of it. State
-// is immutable: applying a command publishes a new one (state.go), so that
-// readers need no lock. Changes are commands (command.go) that go to the leader
-// of shard 0, wherever that is, by a node-to-node call (propose.go); who asked
-// waits until its own replica has applied the change, so that what it reads
-// next has it.
+// It is a state machine in shard 0, and every node has a replica of it. State is immutable:
+// applying a command publishes a new one (state.go), so that readers need no lock. Changes are
+// commands (command.go). They go to the leader of shard 0, wherever that is, by a node-to-node call
+// (propose.go). The node that asked waits until its own replica has applied the change, so that
+// what it reads next has it.
 //
 // What must always hold:
 //

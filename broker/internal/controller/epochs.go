@@ -7,14 +7,15 @@ import (
 )
 
 // Clients are told leader epochs, and ignore whoever tells a lower one than before for the same
-// topic name and partition. The Raft term of a partition's shard can only serve as its epoch as long
-// as the topic lives: one that is made again may come to a shard with a lower term. So each
-// partition has a base, and its leader epoch is that base plus its shard's term.
+// topic name and partition. The Raft term of a partition's shard can only serve as its epoch as
+// long as the topic lives. A topic that is made again may come to a shard with a lower term. So
+// each partition has a base, and its leader epoch is that base plus its shard's term.
 //
-// When a topic is deleted, the cluster notes the highest epoch that clients may have seen of it. New
-// partitions, of whatever topic, begin above the noted epoch. Commands bring the terms of all shards
-// as their proposer knows them. A proposer that is late knows lower terms: for what is new, the base
-// is then higher than it has to be, and for what goes, the noted epoch has unseenElections to spare.
+// When a topic is deleted, the cluster notes the highest epoch that clients may have seen of it.
+// New partitions, of whatever topic, begin above the noted epoch. Commands bring the terms of all
+// shards as their proposer knows them. A proposer that is late knows lower terms. For what is new,
+// the base is then higher than it has to be. For what goes, the noted epoch has unseenElections to
+// spare.
 //
 // The cluster does so from level 2 on. Before that all bases are 0.
 

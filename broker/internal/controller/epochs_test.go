@@ -112,7 +112,11 @@ func TestEpochBases(t *testing.T) {
 // and those who tell clients have missed some elections. No client may see an epoch go back.
 func TestEpochsOnlyRise(t *testing.T) {
 	const shards = 3
-	for seed := range uint64(200) {
+	seeds := uint64(200)
+	if testing.Short() {
+		seeds = 20
+	}
+	for seed := range seeds {
 		r := rand.New(rand.NewPCG(seed, 1))
 		m, terms := NewMachine(), make([]int32, shards)
 		for i := range terms {

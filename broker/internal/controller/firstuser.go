@@ -18,7 +18,11 @@ const firstUserAgain = 5 * time.Second
 // must log in and nobody can.
 func (c *Controller) makeFirstUser(ctx context.Context) {
 	told := ""
-	for c.AwaitCurrent(ctx); c.awaitFormed(ctx) && c.Machine.now.Load().Users == nil; {
+	c.AwaitCurrent(ctx)
+	if c.Config.FirstUserFile != "" && c.Machine.now.Load().Users != nil {
+		c.Log.Info("the cluster has its users already, so --first-user-file is not read: change passwords with kafka-configs.sh")
+	}
+	for c.awaitFormed(ctx) && c.Machine.now.Load().Users == nil {
 		err := errors.New("clients must log in, and there are no users: set --first-user-file")
 		if c.Config.FirstUserFile != "" {
 			err = c.tryFirstUser(ctx)
@@ -56,7 +60,8 @@ func readFirstUser(path string) (cmd alterUsers, err error) {
 	if err != nil {
 		return cmd, fmt.Errorf("--first-user-file: %w", err)
 	}
-	name, password, ok := strings.Cut(strings.TrimRight(string(text), "\r\n"), ":")
+	// Some editors begin a file with U+FEFF, which nobody sees.
+	name, password, ok := strings.Cut(strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n"), ":")
 	if !ok || password == "" || strings.Contains(password, "\n") || login.CheckName(name) != nil {
 		return cmd, fmt.Errorf("--first-user-file %s must hold one line of the form name:password", path)
 	}

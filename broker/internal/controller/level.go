@@ -15,7 +15,7 @@ import (
 
 // HighestLevel is the highest cluster level that this version knows. What an older version
 // cannot read is written only from the level on that goes with it, see Controller.Level.
-const HighestLevel = 3
+const HighestLevel = 4
 
 // listenersLevel is the level from which on brokers are stored with the names of their listeners.
 const listenersLevel = 2
@@ -162,8 +162,8 @@ func (c *Controller) leads() bool {
 	return st.Role == shard.Leader && st.Ready
 }
 
-// watchLevel raises the level while this node leads shard 0, until ctx ends: when every node has
-// supported a higher one for Config.LevelDelay, or at once while there are no topics.
+// watchLevel raises the level while this node leads shard 0, until ctx ends. It does so when every
+// node has supported a higher one for Config.LevelDelay, or at once while there are no topics.
 func (c *Controller) watchLevel(ctx context.Context) {
 	tick := time.NewTicker(min(levelAskEvery, max(c.Config.LevelDelay/4, 100*time.Millisecond)))
 	defer tick.Stop()

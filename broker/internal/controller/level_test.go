@@ -89,7 +89,7 @@ func TestRaise(t *testing.T) {
 	}{
 		{`{"To":2}`, 2, ""},
 		{`{"To":1}`, 2, ""}, // a second proposal that comes late
-		{`{"To":4}`, 2, "the cluster's level is 4, and this version knows levels up to 3"},
+		{`{"To":5}`, 2, "the cluster's level is 5, and this version knows levels up to 4"},
 		{`{"To":2,"Unheard":1}`, 2, `unknown field "Unheard"`},
 		{`{"To":2}{}`, 2, "more data follows"},
 		{`{"To":`, 2, "unexpected EOF"},
@@ -124,7 +124,7 @@ func TestLevelInSnapshots(t *testing.T) {
 			t.Errorf("level %d came back as %d, %v", want, restored.Level(), err)
 		}
 	}
-	if err := m.Restore([]byte(`{"Level":4}`)); !errors.Is(err, shard.ErrUnreadable) {
-		t.Errorf("a snapshot of level 4: %v", err)
+	if err := m.Restore([]byte(`{"Level":5}`)); !errors.Is(err, shard.ErrUnreadable) {
+		t.Errorf("a snapshot of level 5: %v", err)
 	}
 }

@@ -24,9 +24,9 @@ const (
 	proposeLate  = 250 * time.Millisecond
 )
 
-// propose has a command applied and waits until this node shows it. It tries
-// again while shard 0 has no leader, until ctx ends; so commands that were
-// applied without our hearing of it may be applied twice.
+// propose has a command applied and waits until this node shows it. It tries again while shard 0
+// has no leader, until ctx ends. So commands that were applied without our hearing of it may be
+// applied twice.
 func (c *Controller) propose(ctx context.Context, cmd command) (outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, ProposeTimeout)
 	defer cancel()

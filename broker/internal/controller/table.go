@@ -10,10 +10,9 @@ import (
 // as many pointers to buckets.
 const buckets = 512
 
-// table is an immutable map. A change returns a new one that shares with the old
-// one all but the bucket that it changes: to copy a whole map for each of many
-// topics would take time that grows with the square of their number. The zero
-// table is empty.
+// table is an immutable map. A change returns a new one that shares with the old one all but the
+// bucket that it changes. Copying a whole map for each of many topics would take time that grows
+// with the square of their number. The zero table is empty.
 type table[K comparable, V any] struct {
 	slots *[buckets]map[K]V // neither is changed once set; nil: empty
 }

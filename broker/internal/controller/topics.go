@@ -33,9 +33,9 @@ func CheckName(name string) error {
 	return nil
 }
 
-// check returns what is wrong with the request, and fills in defaults. Whether there is
-// a topic of the name already is decided where the command is applied: this node may not
-// have heard yet that it was deleted.
+// check returns what is wrong with the request, and fills in defaults. Whether there is a topic of
+// the name already is decided where the command is applied. This node may not have heard yet that
+// it was deleted.
 func (c *Controller) check(s *TopicSpec) error {
 	if err := CheckName(s.Name); err != nil {
 		return err

@@ -3,12 +3,14 @@ package controller
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,6 +19,30 @@ import (
 	"lockstep/broker/internal/login"
 	"lockstep/broker/internal/rafttransport"
 )
+
+// logBuffer keeps what several nodes log.
+type logBuffer struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (l *logBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *logBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func (l *logBuffer) Reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text.Reset()
+}
 
 // sets gives a user a password for a mechanism.
 func sets(t *testing.T, user string, m login.Mechanism) UserChange {
@@ -89,10 +115,11 @@ func TestMadeUpCredentials(t *testing.T) {
 // TestUsersOnAllNodes: the first user is made from the file, once. Changes from any node show on all.
 func TestUsersOnAllNodes(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "first")
-	if err := os.WriteFile(file, []byte("admin:a:b\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte("\ufeffadmin:a:b\r\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	all := runningWith(t, 3, func(o *Options) { o.Config.FirstUserFile = file })
+	var log logBuffer
+	all := runningWith(t, 3, func(o *Options) { o.Config.FirstUserFile, o.Log = file, slog.New(slog.NewTextHandler(&log, nil)) })
 	until := func(what string, ok func(c *Controller) bool) {
 		t.Helper()
 		for id, c := range all {
@@ -104,6 +131,10 @@ func TestUsersOnAllNodes(t *testing.T) {
 		}
 	}
 	until("waited for the first user", func(c *Controller) bool { return c.User("admin") != nil && c.FirstUser() == "admin" })
+	log.Reset()
+	if all[1].makeFirstUser(t.Context()); !strings.Contains(log.String(), "--first-user-file is not read") { // as after a restart
+		t.Errorf("who has changed the file is told nothing: %s", log.String())
+	}
 	plain := login.PlainText(func(_ context.Context, user string, m login.Mechanism) (login.Credential, error) {
 		return all[2].Credential(user, m), nil
 	}, login.NewPasswords())

@@ -73,7 +73,7 @@ func Run(ctx context.Context, dir string, o Options, out io.Writer) error {
 		return err
 	}
 	if d.damaged > 0 {
-		return fmt.Errorf("%s is %w (places named above: %d). With other nodes, move a damaged shard's directory away and start the node, which gets it from them. Without others, restore a backup", dir, ErrDamaged, d.damaged)
+		return fmt.Errorf("%s is %w (places named above: %d). With other nodes, let the node run, which gets from them what is damaged. Without others, restore a backup", dir, ErrDamaged, d.damaged)
 	}
 	if d.newer > 0 {
 		return fmt.Errorf("%s cannot all be read (places named above: %d): %w", dir, d.newer, shardlog.ErrUnreadable)

@@ -37,6 +37,8 @@ func items(t *testing.T, dir string, o Options) (all []item, err error) {
 			all = append(all, recordItem{})
 		case "partition":
 			all = append(all, decoded[partitionItem](t, line))
+		case "transaction":
+			all = append(all, decoded[transactionItem](t, line))
 		case "group":
 			all = append(all, decoded[groupItem](t, line))
 		case "fault":
@@ -56,7 +58,7 @@ func decoded[T item](t *testing.T, line string) (i T) {
 
 // TestReleased compares what lies in the directory with what clients had learnt from the broker.
 func TestReleased(t *testing.T) {
-	for _, version := range []string{"7c5aedd", "2451e7d"} {
+	for _, version := range []string{"7c5aedd", "2451e7d", "aa30b56", "aa30b56-open"} {
 		t.Run(version, func(t *testing.T) { showsReleased(t, version) })
 	}
 }
@@ -87,6 +89,8 @@ func showsReleased(t *testing.T, version string) {
 			for _, c := range i.Offsets {
 				found = append(found, fmt.Sprintf("group %s: %s-%d at offset %d of epoch %d, %q", i.Group, c.Topic, c.Partition, c.Offset, c.Epoch, c.Metadata))
 			}
+		case transactionItem:
+			found = append(found, fmt.Sprintf("transactional id %q: %s, producer %d/%d", i.TransactionalID, i.State, i.Producer, i.Epoch))
 		case faultItem:
 			t.Errorf("%+v", i)
 		}
@@ -94,12 +98,13 @@ func showsReleased(t *testing.T, version string) {
 	if records != 0 {
 		t.Errorf("%d records of the batches are not shown", records)
 	}
-	// Clients learnt more: epochs' ends, configurations, and states of groups.
+	// Clients learnt more: epochs' ends, configurations, states of groups, rights, and the newest record of each key.
 	known := slices.DeleteFunc(facts, func(f string) bool {
-		return !strings.Contains(f, " codec ") && !strings.Contains(f, ": offsets from ") && !strings.Contains(f, " at offset ")
+		return strings.HasPrefix(f, "newest of ") ||
+			!strings.Contains(f, " codec ") && !strings.Contains(f, ": offsets from ") && !strings.Contains(f, " at offset ") && !strings.HasPrefix(f, "transactional id ")
 	})
 	slices.Sort(found)
-	if !slices.Equal(found, known) || len(known) < 200 {
+	if !slices.Equal(found, known) || len(known) < 60 {
 		t.Errorf("found %d facts:\n%s\nof %d:\n%s", len(found), strings.Join(found, "\n"), len(known), strings.Join(known, "\n"))
 	}
 	if after := snapshotOf(t, dir); !maps.Equal(before, after) {

@@ -134,6 +134,8 @@ func (c *content) add(index uint64, b recordbatch.Batch) string {
 	return ""
 }
 
+var errDamaged = errors.New("the batch is not what its CRC-32C says")
+
 func (d *dumper) showBatch(s *openShard, index uint64, k partition.Key, b recordbatch.Batch, unread string) {
 	if !d.Batches {
 		return
@@ -147,8 +149,8 @@ func (d *dumper) showBatch(s *openShard, index uint64, k partition.Key, b record
 	if !d.Records {
 		return
 	}
-	err := b.Validate()
-	if err == nil {
+	err := errDamaged
+	if !b.Damaged() { // compacted ones have fewer records than offsets
 		err = eachRecord(b, func(r recordItem) error {
 			r.Topic, r.Partition = name, k.Partition
 			d.write(r)

@@ -20,8 +20,8 @@ type Description struct {
 	Members      []Described // by id
 }
 
-// Described is a member in a Description. Outside a stable group it has
-// neither metadata nor assignment.
+// Described is a member in a Description. It has metadata in a stable group only. It keeps its assignment
+// while a rebalance waits for members, and has none from then on until the next one is committed.
 type Described struct {
 	ID         string
 	InstanceID *string
@@ -33,10 +33,10 @@ type Described struct {
 
 // Describe describes a group; one that does not exist is Dead.
 func (c *Coordinator) Describe(id string) (Description, error) {
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return Description{}, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	g := c.groups[id]
 	switch {
 	case g == nil && c.machine.exists(id):
@@ -52,7 +52,10 @@ func (c *Coordinator) Describe(id string) (Description, error) {
 		m := g.members[memberID]
 		x := Described{ID: memberID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost}
 		if g.state == Stable {
-			x.Metadata, x.Assignment = m.metadata(g.protocol), m.Assignment
+			x.Metadata = m.metadata(g.protocol)
+		}
+		if g.state != Completing {
+			x.Assignment = m.Assignment
 		}
 		d.Members = append(d.Members, x)
 	}
@@ -70,14 +73,14 @@ type Listed struct {
 // List lists the shard's groups by id; none while another node coordinates
 // them. The error is kerr.CoordinatorLoadInProgress.
 func (c *Coordinator) List() ([]Listed, error) {
-	switch err := c.enter(); err {
+	switch err := c.tenure.Enter(); err {
 	case nil:
 	case kerr.NotCoordinator:
 		return nil, nil
 	default:
 		return nil, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	ids := c.machine.ids()
 	for id := range c.groups {
 		ids = append(ids, id)
@@ -97,13 +100,13 @@ func (c *Coordinator) List() ([]Listed, error) {
 // Delete removes a group that has no members, with its offsets. Errors:
 // kerr.GroupIDNotFound, kerr.NonEmptyGroup.
 func (c *Coordinator) Delete(ctx context.Context, id string) error {
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return err
 	}
 	g := c.groups[id]
 	if g == nil {
 		if !c.machine.exists(id) {
-			c.mu.Unlock()
+			c.tenure.Unlock()
 			return kerr.GroupIDNotFound
 		}
 		g = newGroup(id)
@@ -111,7 +114,7 @@ func (c *Coordinator) Delete(ctx context.Context, id string) error {
 		c.groups[id] = g
 	}
 	if g.state != Empty {
-		defer c.mu.Unlock()
+		defer c.tenure.Unlock()
 		if g.state == Dead {
 			return kerr.GroupIDNotFound
 		}
@@ -119,7 +122,7 @@ func (c *Coordinator) Delete(ctx context.Context, id string) error {
 	}
 	done := make(chan error, 1)
 	c.delete(g, done)
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	return outcome(ctx, done)
 }
 
@@ -136,7 +139,7 @@ func (c *Coordinator) delete(g *group, done chan<- error) {
 		g.state, g.emptySince = Empty, c.Now()
 		c.by(g.emptySince.Add(keepEmpty))
 	}
-	c.enqueue(g, store{cmd: command{op: opDelete, epoch: c.epoch, group: g.id}, then: then, done: done})
+	c.enqueue(g, store{cmd: command{op: opDelete, epoch: c.tenure.Epoch(), group: g.id}, then: then, done: done})
 }
 
 // subscriptions are the topics that the group's members subscribe to; the lock

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,12 +15,9 @@ import (
 
 // Shard is what a Coordinator needs of its shard; *shard.Shard is one.
 type Shard interface {
-	// Status must be cheap and must not wait for a Propose.
-	Status() shard.Status
+	shard.Led
 	// Propose returns the Machine's result once the command is applied here.
 	Propose(ctx context.Context, kind byte, cmd []byte) (any, error)
-	Watch(w *partition.Watcher)
-	Unwatch(w *partition.Watcher)
 }
 
 // Limits and times of the protocol, as Kafka has them by default.
@@ -39,16 +35,14 @@ const (
 	ExpireEvery = 10 * time.Minute
 )
 
-// DefaultInitialDelay is how long a new group waits for more members before
-// its first rebalance ends. Kafka's 3 s spare rebalances when many consumers
-// start one by one; but the wait begins anew with each that comes, so half a
-// second does for those that are started together, and one consumer alone
-// gets its first record sooner.
+// DefaultInitialDelay is how long a new group waits for more members before its first rebalance
+// ends. Kafka's 3 s spare rebalances when many consumers start one by one. But the wait begins
+// again with each that comes. So half a second does for those that are started together, and one
+// consumer alone gets its first record sooner.
 const DefaultInitialDelay = 500 * time.Millisecond
 
 const (
 	proposeTimeout = 10 * time.Second
-	fenceRetry     = 100 * time.Millisecond
 	// grain bounds how often deadlines are looked through.
 	grain = 10 * time.Millisecond
 	idle  = time.Minute
@@ -66,7 +60,6 @@ type Options struct {
 	Deleted func(partition.TopicID) bool
 	Log     *slog.Logger
 	Now     func() time.Time
-	After   func(time.Duration) <-chan time.Time
 	NewID   func() string // random part of member ids
 }
 
@@ -77,8 +70,8 @@ type Coordinator struct {
 	shard   Shard
 	Options
 
-	mu     sync.Mutex        // guards what follows, and all groups
-	epoch  int32             // of the leadership; 0 when there is none
+	tenure *shard.Tenure // its lock guards what follows, and all groups
+
 	groups map[string]*group // nil when there is no leadership
 	armed  time.Time         // when Run will look again
 	tidied time.Time         // when offsets that nobody uses were last looked for
@@ -86,11 +79,6 @@ type Coordinator struct {
 	bytes  int64             // what all groups take, about
 	// speakers are those of producers that commit offsets with their transactions, by producer id.
 	speakers map[int64]*Speaker
-
-	poke    chan struct{} // makes Run look now
-	closing context.Context
-	close   context.CancelFunc
-	tasks   sync.WaitGroup // proposals of stores
 }
 
 // NewCoordinator returns the coordinator of the groups in a shard, whose
@@ -111,68 +99,54 @@ func NewCoordinator(m *Machine, s Shard, o Options) *Coordinator {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	if o.After == nil {
-		o.After = time.After
-	}
 	if o.NewID == nil {
 		o.NewID = randomID
 	}
-	c := &Coordinator{machine: m, shard: s, Options: o, poke: make(chan struct{}, 1)}
-	c.closing, c.close = context.WithCancel(context.Background())
+	c := &Coordinator{machine: m, shard: s, Options: o}
+	c.tenure = shard.NewTenure(s, shard.Duties{Of: "groups", Begin: c.begin, Resign: c.resign, Due: c.due, Log: o.Log})
 	return c
 }
 
 // Close ends Run and whatever waits here, and returns when what the
 // coordinator has begun has ended.
-func (c *Coordinator) Close() {
-	c.close()
-	c.resign() // no leadership, no more tasks
-	c.tasks.Wait()
-}
+func (c *Coordinator) Close() { c.tenure.Close() }
 
 // Run takes over and leaves it as the shard's leadership comes and goes, and
 // watches over deadlines. It returns when ctx ends or Close is called, closed.
 // Call it once.
-func (c *Coordinator) Run(ctx context.Context) {
-	defer c.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stop := context.AfterFunc(c.closing, cancel)
-	defer stop()
-	w := partition.NewWatcher()
-	c.shard.Watch(w)
-	defer c.shard.Unwatch(w)
-	for {
-		next := c.step(ctx)
-		select {
-		case <-ctx.Done():
-			return
-		case <-w.C():
-		case <-c.poke:
-		case <-c.After(next):
-		}
+func (c *Coordinator) Run(ctx context.Context) { c.tenure.Run(ctx) }
+
+// begin fences earlier leaderships and loads what they left.
+func (c *Coordinator) begin(ctx context.Context, epoch int32) (take func(), err error) {
+	if err := c.propose(ctx, command{op: opFence, epoch: epoch}); err != nil {
+		return nil, fmt.Errorf("fence: %w", err)
 	}
+	now := c.Now()
+	groups := map[string]*group{}
+	for id, meta := range c.machine.metas() {
+		groups[id] = fromMeta(id, meta, now)
+	}
+	return func() {
+		c.groups = groups
+		c.Log.Debug("coordinating groups", "epoch", epoch, "groups", len(groups))
+	}, nil
 }
 
-// step does whatever is due and returns how long nothing more will be.
-func (c *Coordinator) step(ctx context.Context) time.Duration {
-	st := c.shard.Status()
-	leads := st.Role == shard.Leader && st.Ready
-	c.mu.Lock()
-	epoch := c.epoch
-	c.mu.Unlock()
-	if epoch != 0 && (!leads || epoch != st.Epoch) {
-		c.resign()
-		epoch = 0
-	}
-	if leads && epoch == 0 {
-		if err := c.beginLeadership(ctx, st.Epoch); err != nil {
-			c.Log.Warn("cannot take the shard's groups over", "epoch", st.Epoch, "err", err)
-			return fenceRetry
+// resign forgets the groups and sends everybody who waits away. The lock is held.
+func (c *Coordinator) resign() {
+	for _, g := range c.groups {
+		for _, m := range g.members {
+			m.failJoin(kerr.NotCoordinator)
+			m.failSync(kerr.NotCoordinator)
 		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.groups, c.speakers = nil, nil
+}
+
+// due does whatever is due and returns how long nothing more will be.
+func (c *Coordinator) due() time.Duration {
+	c.tenure.Lock()
+	defer c.tenure.Unlock()
 	now := c.Now()
 	next := now.Add(idle)
 	for _, g := range c.groups {
@@ -184,58 +158,9 @@ func (c *Coordinator) step(ctx context.Context) time.Duration {
 	return max(next.Sub(now), grain)
 }
 
-// beginLeadership fences earlier leaderships and loads what they left.
-func (c *Coordinator) beginLeadership(ctx context.Context, epoch int32) error {
-	if err := c.propose(ctx, command{op: opFence, epoch: epoch}); err != nil {
-		return fmt.Errorf("fence: %w", err)
-	}
-	now := c.Now()
-	groups := map[string]*group{}
-	for id, meta := range c.machine.metas() {
-		groups[id] = fromMeta(id, meta, now)
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.closing.Err(); err != nil {
-		return fmt.Errorf("closed: %w", err) // Close has resigned already
-	}
-	c.epoch, c.groups = epoch, groups
-	c.Log.Debug("coordinating groups", "epoch", epoch, "groups", len(groups))
-	return nil
-}
-
-// resign leaves the leadership, if there is one, and sends everybody who waits
-// away.
-func (c *Coordinator) resign() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, g := range c.groups {
-		for _, m := range g.members {
-			m.failJoin(kerr.NotCoordinator)
-			m.failSync(kerr.NotCoordinator)
-		}
-	}
-	c.epoch, c.groups, c.speakers = 0, nil, nil
-}
-
-// enter takes the lock for an operation of the leadership; unless it fails, the
-// caller unlocks.
-func (c *Coordinator) enter() error {
-	st := c.shard.Status()
-	if st.Role != shard.Leader || c.closing.Err() != nil {
-		return kerr.NotCoordinator
-	}
-	c.mu.Lock()
-	if !st.Ready || c.epoch != st.Epoch {
-		c.mu.Unlock()
-		return kerr.CoordinatorLoadInProgress
-	}
-	return nil
-}
-
-// abandoned is the answer to a request whose ctx has ended. A node that stops
-// still sends it: it must make the client look for the next coordinator, where
-// REQUEST_TIMED_OUT, which a bare ctx error would become, ends the Java client.
+// abandoned is the answer to a request whose ctx has ended. A node that stops still sends it, as it
+// must make the client look for the next coordinator. A bare ctx error would become
+// REQUEST_TIMED_OUT, which ends the Java client.
 func abandoned(ctx context.Context) error {
 	return fmt.Errorf("%w: %w", kerr.NotCoordinator, ctx.Err())
 }
@@ -244,10 +169,7 @@ func abandoned(ctx context.Context) error {
 func (c *Coordinator) by(t time.Time) time.Time {
 	if t.Before(c.armed) {
 		c.armed = t
-		select {
-		case c.poke <- struct{}{}:
-		default:
-		}
+		c.tenure.Poke()
 	}
 	return t
 }
@@ -259,7 +181,7 @@ func (c *Coordinator) propose(ctx context.Context, cmd command) error {
 	// what it has begun.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shard.Left(ctx, proposeTimeout))
 	defer cancel()
-	stop := context.AfterFunc(c.closing, cancel)
+	stop := context.AfterFunc(c.tenure.Closing(), cancel)
 	defer stop()
 	result, err := c.shard.Propose(ctx, shard.KindGroups, cmd.encode())
 	if err == nil {

@@ -99,6 +99,7 @@ func TestJoinIsRefused(t *testing.T) {
 		"no protocols":       {change(func(r *JoinRequest) { r.Protocols = nil }), kerr.InconsistentGroupProtocol},
 		"foreign protocol":   {change(func(r *JoinRequest) { r.Protocols[0].Name = "z" }), kerr.InconsistentGroupProtocol},
 		"foreign type":       {change(func(r *JoinRequest) { r.ProtocolType = "connect" }), kerr.InconsistentGroupProtocol},
+		"another type":       {change(func(r *JoinRequest) { r.MemberID, r.ProtocolType = "c-1", "connect" }), kerr.InconsistentGroupProtocol},
 		"unknown id":         {change(func(r *JoinRequest) { r.MemberID = "x" }), kerr.UnknownMemberID},
 		"unknown id, nobody": {change(func(r *JoinRequest) { r.Group, r.MemberID = "new", "x" }), kerr.UnknownMemberID},
 	} {
@@ -119,8 +120,10 @@ func TestNewMemberRebalances(t *testing.T) {
 	b := s.join(one{})
 	s.beat(m[0], 1, kerr.RebalanceInProgress)
 	s.sync(m[0], 1).fails(kerr.RebalanceInProgress)
+	s.described(m[0], m[0].id) // it still reads what it had
 	a := s.join(m[0])
 	m = append(m, one{id: b.ok().MemberID})
+	s.described(m[0], "")
 	if got := a.ok(); got.Generation != 2 || len(got.Members) != 2 {
 		t.Fatalf("joined as %+v", got)
 	}
@@ -264,7 +267,7 @@ func TestLossOutlivesTheCoordinator(t *testing.T) {
 			s := newScript(t)
 			m := s.settle(one{}, one{instance: "i"}, one{})
 			lose(s, m)
-			s.c.tasks.Wait()
+			s.c.tenure.Tasks.Wait()
 			s.elect(s.shard.machine, 2)
 			s.beat(m[2], 1, kerr.RebalanceInProgress)
 			if got := s.join(m[2]).ok(); got.Generation != 2 || len(got.Members) != 1 {
@@ -323,7 +326,7 @@ func TestLeadership(t *testing.T) {
 	b := s.join(one{})
 	s.shard.set(func(f *fakeShard) { f.st = shard.Status{Role: shard.Follower, Epoch: 2} })
 	s.beat(m[0], 1, kerr.NotCoordinator)
-	s.c.step(t.Context())
+	s.c.tenure.Step(t.Context())
 	b.fails(kerr.NotCoordinator)
 	if list, err := s.c.List(); err != nil || len(list) != 0 {
 		t.Errorf("a follower lists %v, %v", list, err)
@@ -338,10 +341,10 @@ func TestLeadership(t *testing.T) {
 	s.shard.set(func(f *fakeShard) { f.st.Ready = true })
 	s.beat(m[0], 1, nil)
 	s.shard.set(func(f *fakeShard) { f.err = kerr.RequestTimedOut })
-	s.c.step(t.Context()) // cannot fence
+	s.c.tenure.Step(t.Context()) // cannot fence
 	s.beat(m[0], 1, nil)
 	s.shard.set(func(f *fakeShard) { f.err = nil })
-	s.c.step(t.Context())
+	s.c.tenure.Step(t.Context())
 	s.beat(m[0], 1, nil)
 }
 

@@ -17,18 +17,18 @@
 //
 // # Order of reading
 //
-// machine.go and codec.go for what is stored; coordinator.go for leaderships;
-// group.go for one group in memory; then rebalance.go, which the files of the
-// requests lead to: join.go, static.go, sync.go, liveness.go (heartbeats,
-// leaving, what is due by itself), offsets.go, admin.go. store.go puts what a
-// group has decided into the log.
+// machine.go and codec.go have what is stored. coordinator.go has what begins and ends with a
+// leadership, which shard/tenure.go follows. group.go is one group in memory, and rebalance.go its
+// rebalances. The requests lead there: join.go, static.go, sync.go, liveness.go (heartbeats,
+// leaving, what is due by itself), offsets.go, admin.go. store.go puts what a group has decided
+// into the log.
 //
 // # The protocol
 //
-// It is Kafka's classic one, as Apache Kafka's coordinator speaks it: KIP-62
-// (heartbeats in the background), 134 (initial delay), 345 (static members),
-// 394 (member ids first), 814 (static leaders that need not assign again).
-// Cooperative rebalancing (KIP-429) is an agreement among clients.
+// It is Kafka's classic one, as Apache Kafka's coordinator speaks it. It has KIP-62 (heartbeats in
+// the background), 134 (initial delay), 345 (static members) and 394 (member ids first). It also
+// has KIP-814 (static leaders that need not assign again). Cooperative rebalancing (KIP-429) is an
+// agreement among clients.
 //
 //	Empty ──join──▶ Preparing ──all have joined, or time is up──▶ Completing
 //	  ▲               │   ▲                                          │

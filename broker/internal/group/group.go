@@ -34,10 +34,9 @@ type group struct {
 	former       map[string][]string  // instance id → who had its place before it was removed, up to MaxMembers
 	pending      map[string]time.Time // ids given to members that have yet to join with them → until when
 
-	// joinUntil is when a Preparing group goes on without those who have not
-	// joined. In its first rebalance (initialUntil is set) it waits for that
-	// moment even if all have joined, and again while more members come, up
-	// to initialUntil.
+	// joinUntil is when a Preparing group goes on without those who have not joined. In its first
+	// rebalance (initialUntil is set) it waits for that moment even if all have joined. It waits
+	// again while more members come, up to initialUntil.
 	joinUntil    time.Time
 	initialUntil time.Time
 	grown        bool // a member was added since joinUntil was set
@@ -272,11 +271,11 @@ func (g *group) elect() string {
 }
 
 // accepts reports whether the group can go on with a member that knows these
-// protocols in place of the one with id except ("" for none).
+// protocols in place of the one with id except ("" for none). The only member may come with others, but not of another type.
 func (g *group) accepts(protocolType string, protocols []Protocol, except string) bool {
 	known, others := g.known(except)
 	if others == 0 {
-		return true
+		return len(g.members) == 0 || g.protocolType == protocolType
 	}
 	return g.protocolType == protocolType &&
 		slices.ContainsFunc(protocols, func(p Protocol) bool { return known[p.Name] == others })

@@ -92,16 +92,16 @@ func (s *script) elect(m *Machine, epoch int32) {
 		NewID:        func() string { s.ids++; return fmt.Sprint(s.ids) },
 	})
 	s.t.Cleanup(s.c.Close)
-	s.c.step(s.t.Context())
-	if s.c.epoch != epoch {
-		s.t.Fatalf("leadership of epoch %d, want %d", s.c.epoch, epoch)
+	s.c.tenure.Step(s.t.Context())
+	if s.c.tenure.Epoch() != epoch {
+		s.t.Fatalf("leadership of epoch %d, want %d", s.c.tenure.Epoch(), epoch)
 	}
 }
 
 // pass lets time go by and does what is due.
 func (s *script) pass(d time.Duration) {
 	s.now = s.now.Add(d)
-	s.c.step(s.t.Context())
+	s.c.tenure.Step(s.t.Context())
 }
 
 // one is a client.
@@ -193,10 +193,10 @@ func (s *script) join(o one) *waiting[JoinResult] {
 
 func (s *script) joinAs(r *JoinRequest) *waiting[JoinResult] {
 	s.t.Helper()
-	if err := s.c.enter(); err != nil {
+	if err := s.c.tenure.Enter(); err != nil {
 		return &waiting[JoinResult]{t: s.t, answered: answered[JoinResult]{err: err}}
 	}
-	defer s.c.mu.Unlock()
+	defer s.c.tenure.Unlock()
 	_, w, result, err := s.c.join(r)
 	return &waiting[JoinResult]{s.t, w, answered[JoinResult]{result, err}}
 }
@@ -205,10 +205,10 @@ func (s *script) joinAs(r *JoinRequest) *waiting[JoinResult] {
 // member's id.
 func (s *script) sync(o one, generation int32) *waiting[SyncResult] {
 	s.t.Helper()
-	if err := s.c.enter(); err != nil {
+	if err := s.c.tenure.Enter(); err != nil {
 		return &waiting[SyncResult]{t: s.t, answered: answered[SyncResult]{err: err}}
 	}
-	defer s.c.mu.Unlock()
+	defer s.c.tenure.Unlock()
 	r := &SyncRequest{Group: "g", MemberID: o.id, InstanceID: o.instanceID(), Generation: generation, Assignments: map[string][]byte{}}
 	if g := s.c.groups["g"]; g != nil && g.leader == o.id {
 		for id := range g.members {
@@ -259,6 +259,18 @@ func (s *script) state(want State) {
 	if err != nil || d.State != want {
 		s.t.Fatalf("group is %s (%v), want %s", d.State, err, want)
 	}
+}
+
+// described checks which assignment administrators see of a member.
+func (s *script) described(o one, assignment string) {
+	s.t.Helper()
+	d, err := s.c.Describe("g")
+	for _, m := range d.Members {
+		if m.ID == o.id && string(m.Assignment) == assignment {
+			return
+		}
+	}
+	s.t.Fatalf("%+v, %v: want %s with assignment %q", d, err, o.id, assignment)
 }
 
 // settle takes clients, which are new, through the first rebalance, and

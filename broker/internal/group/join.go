@@ -59,11 +59,11 @@ func (c *Coordinator) Join(ctx context.Context, r JoinRequest) (JoinResult, erro
 	if err := r.check(); err != nil {
 		return failed, err
 	}
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return failed, err
 	}
 	m, w, result, err := c.join(&r)
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	if w == nil {
 		return result, err
 	}
@@ -79,8 +79,8 @@ func awaitAnswer[T any](ctx context.Context, c *Coordinator, m *member, w *wait[
 		return a.result, a.err
 	case <-ctx.Done():
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.tenure.Lock()
+	defer c.tenure.Unlock()
 	if *slot == w {
 		*slot = nil
 		m.heard(c.Now())

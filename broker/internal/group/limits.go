@@ -13,8 +13,8 @@ import (
 // does not bound; here it is, as it takes memory on every node.
 
 const (
-	// protocolsKept is how many times MaxGroupBytes the members may say before the rebalance ends: each
-	// says something for every protocol that it knows, and one of these is stored.
+	// protocolsKept is how many times MaxGroupBytes the members may say before the rebalance ends.
+	// Each says something for every protocol that it knows, and one of these is stored.
 	protocolsKept = 4
 	// groupCost, memberCost and offsetCost are about what each takes in bytes beside its strings.
 	groupCost  = 1000
@@ -52,8 +52,8 @@ func said(protocols []Protocol) (bytes int) {
 	return bytes
 }
 
-// hasRoom returns an error if the group is too large with what a request says, whose member takes the place of
-// the one with id replaced ("" for none). The lock is held.
+// hasRoom returns an error if the group is too large with what a request says. The request's member
+// takes the place of the one with id replaced ("" for none). The lock is held.
 func (c *Coordinator) hasRoom(g *group, r *JoinRequest, replaced string) error {
 	if c.MaxGroupBytes == 0 {
 		return nil
@@ -81,8 +81,8 @@ func (c *Coordinator) storable(g *group) error {
 	return nil
 }
 
-// full returns an error if the groups of this shard take more memory than they may: those that are known go on, and no more come.
-// The lock is held.
+// full returns an error if the groups of this shard take more memory than they may. Those that are
+// known go on, and no more come. The lock is held.
 func (c *Coordinator) full() error {
 	if c.MaxBytes == 0 {
 		return nil

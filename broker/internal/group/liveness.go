@@ -7,21 +7,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Heartbeat keeps a member's session alive and tells it of rebalances
-// (kerr.RebalanceInProgress). While this node takes over it knows no members yet, and says
-// nothing, as Apache Kafka does: their sessions will begin anew, and sarama would end its own at
-// an error.
+// Heartbeat keeps a member's session alive and tells it of rebalances (kerr.RebalanceInProgress).
+// While this node takes over it knows no members yet, and says nothing, as Apache Kafka does. Their
+// sessions will begin again, and sarama would end its own at an error.
 func (c *Coordinator) Heartbeat(groupID, memberID string, instance *string, generation int32) error {
 	if groupID == "" {
 		return kerr.InvalidGroupID
 	}
-	switch err := c.enter(); {
+	switch err := c.tenure.Enter(); {
 	case errors.Is(err, kerr.CoordinatorLoadInProgress):
 		return nil
 	case err != nil:
 		return err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	g, m, err := c.memberOf(groupID, memberID, instance)
 	switch {
 	case err != nil:
@@ -48,10 +47,10 @@ func (c *Coordinator) Leave(groupID string, leavers []Leaver) (errs []error, err
 	if groupID == "" {
 		return nil, kerr.InvalidGroupID
 	}
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return nil, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	g := c.groups[groupID]
 	var before []string
 	if g != nil {

@@ -97,10 +97,9 @@ func NewMachine() *Machine {
 	return &Machine{groups: map[string]*stored{}, transactions: map[int64]*pending{}}
 }
 
-// Apply executes a command. The result is nil or an error, and then nothing
-// has changed: kerr.NotCoordinator for what an earlier leadership had decided,
-// kerr.IllegalGeneration and kerr.UnknownMemberID for offsets that a rebalance
-// has overtaken.
+// Apply executes a command. The result is nil or an error, and then nothing has changed. It is
+// kerr.NotCoordinator for what an earlier leadership had decided. It is kerr.IllegalGeneration or
+// kerr.UnknownMemberID for offsets that a rebalance has overtaken.
 func (m *Machine) Apply(cmd []byte) any {
 	c, err := decodeCommand(cmd)
 	if err != nil {
@@ -159,8 +158,8 @@ func (m *Machine) apply(c command) error {
 	return nil
 }
 
-// without is the group after it has lost members, for a new coordinator: it ends
-// their sessions at once, and has the others share out what was theirs.
+// without is the group after it has lost members, for a new coordinator. That one ends their
+// sessions at once, and has the others share out what was theirs.
 func (m *Meta) without(lost []string) *Meta {
 	after := *m
 	after.Members = slices.Clone(m.Members)
@@ -172,8 +171,8 @@ func (m *Meta) without(lost []string) *Meta {
 	return &after
 }
 
-// unusedSince is when a committed offset was last of use, in milliseconds since 1970:
-// when it was committed or, if that is later, when the group's last member left (KIP-211).
+// unusedSince is when a committed offset was last of use, in milliseconds since 1970. That is when
+// it was committed or, if that is later, when the group's last member left (KIP-211).
 func (g *stored) unusedSince(o Offset) int64 {
 	switch {
 	case g.meta == nil:
@@ -213,9 +212,9 @@ func (m *Machine) topics(which func(partition.TopicID) bool) []partition.TopicID
 	return slices.Collect(maps.Keys(found))
 }
 
-// commit sets offsets. The coordinator has checked who commits, but a
-// rebalance may have been committed since: its new owners may have read the
-// offsets already, and must not have them moved by the old ones.
+// commit sets offsets. The coordinator has checked who commits, but a rebalance may have been
+// committed since. Its new owners may have read the offsets already, and must not have them moved
+// by the old ones.
 func (m *Machine) commit(c command) error {
 	if err := m.overtaken(c); err != nil {
 		return err
@@ -306,10 +305,6 @@ func (m *Machine) metas() map[string]*Meta {
 
 // offsets returns a copy of a group's committed offsets.
 func (m *Machine) offsets(id string) map[TopicPartition]Offset {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if g := m.groups[id]; g != nil {
-		return maps.Clone(g.offsets)
-	}
-	return nil
+	offsets, _ := m.stable(id)
+	return offsets
 }

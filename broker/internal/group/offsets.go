@@ -24,16 +24,16 @@ type CommitRequest struct {
 // the present generation may commit, or, while the group has no members,
 // clients that are none. A member of an unknown group is kerr.GroupIDNotFound.
 func (c *Coordinator) Commit(ctx context.Context, r CommitRequest) error {
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return err
 	}
 	if err := c.mayCommit(&r); err != nil || len(r.Offsets) == 0 {
-		c.mu.Unlock()
+		c.tenure.Unlock()
 		return err
 	}
 	if c.machine.adds(&r) {
 		if err := c.full(); err != nil {
-			c.mu.Unlock()
+			c.tenure.Unlock()
 			return fmt.Errorf("%w: %w", kerr.InvalidCommitOffsetSize, err)
 		}
 	}
@@ -44,18 +44,18 @@ func (c *Coordinator) Commit(ctx context.Context, r CommitRequest) error {
 		}
 		r.Offsets[tp] = o
 	}
-	cmd := command{op: opCommit, epoch: c.epoch, group: r.Group, commitAs: r.Generation, commit: r.Offsets}
+	cmd := command{op: opCommit, epoch: c.tenure.Epoch(), group: r.Group, commitAs: r.Generation, commit: r.Offsets}
 	done := c.afterStores(r.Group, cmd)
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	if done == nil {
 		return c.propose(ctx, cmd)
 	}
 	return outcome(ctx, done)
 }
 
-// afterStores queues a commit of a client that is no member if the Machine has
-// yet to hear that the group is empty, as it would refuse it; nil otherwise.
-// The lock is held.
+// afterStores queues a commit of a client that is no member if the Machine has yet to hear that the
+// group is empty. Until then the Machine would refuse it. It returns nil otherwise. The lock is
+// held.
 func (c *Coordinator) afterStores(id string, cmd command) <-chan error {
 	g := c.groups[id]
 	if g == nil || cmd.commitAs >= 0 || !g.unsaved && len(g.stores) == 0 {
@@ -98,7 +98,7 @@ func (c *Coordinator) mayCommit(r *CommitRequest) error {
 	}
 	if r.Arrived.Before(m.committed) {
 		// It waited behind others on a connection that has ended since, and the member has
-		// committed on the next one: nobody is there to hear this.
+		// committed on the next one. Nobody is there to hear this.
 		return fmt.Errorf("%s has committed later offsets: %w", m.ID, kerr.RequestTimedOut)
 	}
 	m.committed = r.Arrived
@@ -109,23 +109,23 @@ func (c *Coordinator) mayCommit(r *CommitRequest) error {
 // expireOffsets has offsets forgotten that nobody has used for OffsetsRetention, or whose
 // topic is deleted. The lock is held.
 func (c *Coordinator) expireOffsets(now time.Time) {
-	if c.epoch == 0 || now.Sub(c.tidied) < ExpireEvery {
+	if c.tenure.Epoch() == 0 || now.Sub(c.tidied) < ExpireEvery {
 		return
 	}
 	c.tidied = now
 	var cmds []command
 	if before := now.Add(-c.OffsetsRetention).UnixMilli(); c.OffsetsRetention > 0 && c.machine.expires(before) {
-		cmds = append(cmds, command{op: opExpire, epoch: c.epoch, before: before})
+		cmds = append(cmds, command{op: opExpire, epoch: c.tenure.Epoch(), before: before})
 	}
 	if deleted := c.machine.topics(c.Deleted); len(deleted) > 0 {
-		cmds = append(cmds, command{op: opForgetTopics, epoch: c.epoch, deleted: deleted})
+		cmds = append(cmds, command{op: opForgetTopics, epoch: c.tenure.Epoch(), deleted: deleted})
 	}
 	if len(cmds) == 0 {
 		return
 	}
-	c.tasks.Go(func() {
+	c.tenure.Tasks.Go(func() {
 		for _, cmd := range cmds {
-			if err := c.propose(c.closing, cmd); err != nil {
+			if err := c.propose(c.tenure.Closing(), cmd); err != nil {
 				c.Log.Warn("offsets that nobody uses are still kept", "err", err) // until the next look
 				return
 			}
@@ -135,10 +135,10 @@ func (c *Coordinator) expireOffsets(now time.Time) {
 
 // Offsets returns a group's committed offsets; none for an unknown group.
 func (c *Coordinator) Offsets(groupID string) (map[TopicPartition]Offset, error) {
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return nil, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	return c.machine.offsets(groupID), nil
 }
 
@@ -148,12 +148,12 @@ func (c *Coordinator) DeleteOffsets(ctx context.Context, groupID string, partiti
 	if groupID == "" {
 		return nil, kerr.InvalidGroupID
 	}
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return nil, err
 	}
-	epoch := c.epoch
+	epoch := c.tenure.Epoch()
 	subscribed, err := c.subscriptions(groupID)
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	if err != nil {
 		return nil, err
 	}

@@ -143,9 +143,9 @@ func TestDeleteEndsWithLeadership(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- s.c.Delete(context.Background(), "g") }()
 	for deadline := time.Now().Add(10 * time.Second); ; {
-		s.c.mu.Lock()
+		s.c.tenure.Lock()
 		g := s.c.groups["g"]
-		s.c.mu.Unlock()
+		s.c.tenure.Unlock()
 		if g != nil {
 			break
 		}
@@ -155,7 +155,7 @@ func TestDeleteEndsWithLeadership(t *testing.T) {
 	}
 	s.join(one{}).fails(kerr.CoordinatorNotAvailable)
 	s.shard.set(func(f *fakeShard) { f.st.Role = 0 })
-	s.c.step(t.Context())
+	s.c.tenure.Step(t.Context())
 	close(hold)
 	if err := <-done; !errors.Is(err, kerr.NotCoordinator) {
 		t.Error(err)
@@ -220,9 +220,9 @@ func TestEmptyGroupsGo(t *testing.T) {
 				}
 			}
 			s.leave(m[0])
-			s.c.tasks.Wait() // the empty group is stored
+			s.c.tenure.Tasks.Wait() // the empty group is stored
 			s.pass(keepEmpty)
-			s.c.tasks.Wait()
+			s.c.tenure.Tasks.Wait()
 			if got := s.shard.machine.exists("g"); got != committed {
 				t.Errorf("stored: %v", got)
 			}
@@ -238,7 +238,7 @@ func TestEmptyGroupsGo(t *testing.T) {
 func TestEmptyGroupStaysForACommit(t *testing.T) {
 	s := newScript(t)
 	s.leave(s.settle(one{})[0])
-	s.c.tasks.Wait()
+	s.c.tenure.Tasks.Wait()
 	s.now = s.now.Add(keepEmpty - 1)
 	ofCommit, ofDelete := make(chan struct{}), make(chan struct{})
 	var before int
@@ -255,7 +255,7 @@ func TestEmptyGroupStaysForACommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	close(ofDelete)
-	s.c.tasks.Wait()
+	s.c.tenure.Tasks.Wait()
 	if got := s.committed(); got != 9 {
 		t.Errorf("committed and acknowledged: 9, found: %d", got)
 	}
@@ -268,7 +268,7 @@ func TestCommitAfterLeaving(t *testing.T) {
 	m := s.settle(one{})
 	s.shard.set(func(f *fakeShard) { f.err = kerr.RequestTimedOut })
 	s.leave(m[0])
-	s.c.tasks.Wait()
+	s.c.tenure.Tasks.Wait()
 	s.shard.set(func(f *fakeShard) { f.err = nil })
 	if err := s.commit(one{}, -1, 9); err != nil {
 		t.Fatal(err)
@@ -278,8 +278,8 @@ func TestCommitAfterLeaving(t *testing.T) {
 	}
 }
 
-// TestOffsetsExpire: not while the group has members, however long they have nothing to
-// commit, but once it has had none for the time that is set.
+// TestOffsetsExpire: offsets stay while the group has members, however long they have nothing to
+// commit. They go once it has had none for the time that is set.
 func TestOffsetsExpire(t *testing.T) {
 	const day = 24 * time.Hour
 	s := newScript(t)
@@ -299,7 +299,7 @@ func TestOffsetsExpire(t *testing.T) {
 		want int64
 	}{{6 * day, 5}, {2 * day, -1}} {
 		s.pass(c.pass)
-		s.c.tasks.Wait()
+		s.c.tenure.Tasks.Wait()
 		if got := s.committed(); got != c.want {
 			t.Errorf("after %v more: offset %d, want %d", c.pass, got, c.want)
 		}
@@ -321,7 +321,7 @@ func TestOffsetsOfDeletedTopics(t *testing.T) {
 			s.beat(m[0], 1, nil)
 		}
 		s.pass(0)
-		s.c.tasks.Wait()
+		s.c.tenure.Tasks.Wait()
 		if got := s.committed(); got != want {
 			t.Errorf("deleted %v: offset %d, want %d", deleted, got, want)
 		}

@@ -55,13 +55,21 @@ func (m *Machine) pend(c command) error {
 	return nil
 }
 
+// pends reports whether a producer's transaction has brought offsets already.
+func (m *Machine) pends(producer, number int64) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	t := m.transactions[producer]
+	return t != nil && t.number >= number
+}
+
 // settle ends a producer's transaction, and forgets those that ended long ago.
 func (m *Machine) settle(c command) {
 	t := m.transactions[c.producer]
 	if t != nil && t.number > c.number {
 		return // a late copy
 	}
-	if t != nil && t.number == c.number && c.settled {
+	if t != nil && t.number == c.number && (c.settled || mutant.Is(mutant.OffsetsStay)) {
 		for id, offsets := range t.offsets {
 			maps.Copy(m.group(id).offsets, offsets)
 		}
@@ -83,40 +91,48 @@ func (m *Machine) unpend(id string, of map[TopicPartition]Offset) {
 	}
 }
 
-// unstable lists the partitions for which a group has pending offsets.
-func (m *Machine) unstable(id string) map[TopicPartition]bool {
+// stable returns a group's committed offsets, and the partitions for which it has pending ones. Both are of one moment: an offset that
+// is committed in between would be missing from both.
+func (m *Machine) stable(id string) (offsets map[TopicPartition]Offset, unstable map[TopicPartition]bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	found := map[TopicPartition]bool{}
+	if g := m.groups[id]; g != nil {
+		offsets = maps.Clone(g.offsets)
+	}
+	unstable = map[TopicPartition]bool{}
 	for _, t := range m.transactions {
 		for tp := range t.offsets[id] {
-			found[tp] = true
+			unstable[tp] = true
 		}
 	}
-	return found
+	return offsets, unstable
 }
 
 // Pend is Commit for offsets that count once a producer's transaction is committed. by is the connection that the request came on.
-func (c *Coordinator) Pend(ctx context.Context, by string, r CommitRequest, producer, number int64) error {
-	if err := c.enter(); err != nil {
+// first says that no earlier transaction of the producer was about this group.
+func (c *Coordinator) Pend(ctx context.Context, by string, r CommitRequest, producer, number int64, first bool) error {
+	if err := c.tenure.Enter(); err != nil {
 		return err
 	}
-	if err := c.hears(by, producer, r.Offsets); err != nil {
-		c.mu.Unlock()
+	if first && c.speakers[producer] == nil && !c.machine.pends(producer, number) {
+		*c.speaker(producer) = NewSpeaker(by) // it cannot be late: nothing came before it
+	}
+	if err := c.speaker(producer).HearsIn(by, number, func() string { return fmt.Sprint(r.Offsets) }); err != nil {
+		c.tenure.Unlock()
 		return err
 	}
 	anyone := r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil // older clients do not say who they are
 	if err := c.mayCommit(&r); err != nil && !anyone || len(r.Offsets) == 0 {
-		c.mu.Unlock()
+		c.tenure.Unlock()
 		return err
 	}
 	for tp, o := range r.Offsets {
 		o.CommitTime = c.Now().UnixMilli()
 		r.Offsets[tp] = o
 	}
-	cmd := command{op: opPend, epoch: c.epoch, group: r.Group, commitAs: r.Generation, commit: r.Offsets, producer: producer, number: number}
+	cmd := command{op: opPend, epoch: c.tenure.Epoch(), group: r.Group, commitAs: r.Generation, commit: r.Offsets, producer: producer, number: number}
 	done := c.afterStores(r.Group, cmd)
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	if done == nil {
 		return c.propose(ctx, cmd)
 	}
@@ -126,8 +142,8 @@ func (c *Coordinator) Pend(ctx context.Context, by string, r CommitRequest, prod
 // maxSpeakers bounds what is remembered of producers' connections, some 100 bytes each.
 const maxSpeakers = 10_000
 
-// hears is Speaker.Hears for a producer. The lock is held.
-func (c *Coordinator) hears(by string, producer int64, offsets map[TopicPartition]Offset) error {
+// speaker is who speaks for a producer. The lock is held.
+func (c *Coordinator) speaker(producer int64) *Speaker {
 	s := c.speakers[producer]
 	if s == nil {
 		if c.speakers == nil || len(c.speakers) >= maxSpeakers {
@@ -136,23 +152,28 @@ func (c *Coordinator) hears(by string, producer int64, offsets map[TopicPartitio
 		s = &Speaker{}
 		c.speakers[producer] = s
 	}
-	return s.Hears(by, func() string { return fmt.Sprint(offsets) })
+	return s
 }
 
 // Settle ends a producer's transaction for all groups of the shard. When it returns nil, nothing of it is pending here, and nothing of
 // it will be.
 func (c *Coordinator) Settle(ctx context.Context, producer, number int64, commit bool) error {
-	if err := c.enter(); err != nil {
+	if err := c.tenure.Enter(); err != nil {
 		return err
 	}
-	epoch := c.epoch
-	c.mu.Unlock()
+	epoch := c.tenure.Epoch()
+	c.tenure.Unlock()
 	return c.propose(ctx, command{op: opSettle, epoch: epoch, producer: producer, number: number, settled: commit, before: c.Now().UnixMilli()})
 }
 
-// Unstable lists the partitions for which a group has offsets of transactions that have yet to end.
-func (c *Coordinator) Unstable(groupID string) map[TopicPartition]bool {
-	return c.machine.unstable(groupID)
+// StableOffsets is Offsets, with the partitions for which the group has offsets of transactions that have yet to end.
+func (c *Coordinator) StableOffsets(groupID string) (offsets map[TopicPartition]Offset, unstable map[TopicPartition]bool, err error) {
+	if err := c.tenure.Enter(); err != nil {
+		return nil, nil, err
+	}
+	defer c.tenure.Unlock()
+	offsets, unstable = c.machine.stable(groupID)
+	return offsets, unstable, nil
 }
 
 func appendTransactions(b []byte, all map[int64]*pending) []byte {

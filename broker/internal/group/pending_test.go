@@ -2,7 +2,7 @@ package group
 
 import (
 	"errors"
-	"maps"
+	"sync/atomic"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -54,12 +54,74 @@ func TestPendingOffsets(t *testing.T) {
 		for name, m := range map[string]*Machine{"machine": m, "restored": restored} {
 			err, _ := m.Apply(step.cmd.encode()).(error)
 			offset := int64(none)
-			if o, ok := m.offsets("g")[tp]; ok {
+			offsets, unstable := m.stable("g")
+			if o, ok := offsets[tp]; ok {
 				offset = o.Offset
 			}
-			if !errors.Is(err, step.fails) || (err != nil) != (step.fails != nil) || offset != step.offset || m.unstable("g")[tp] != step.unstable {
-				t.Errorf("step %d, %s: %v, offset %d, unstable %v", i, name, err, offset, maps.Collect(maps.All(m.unstable("g"))))
+			if !errors.Is(err, step.fails) || (err != nil) != (step.fails != nil) || offset != step.offset || unstable[tp] != step.unstable {
+				t.Errorf("step %d, %s: %v, offset %d, unstable %v", i, name, err, offset, unstable)
 			}
+		}
+	}
+}
+
+// TestFirstOffsets: the first offsets that a producer brings for a group count at once. What may be late has to come twice.
+func TestFirstOffsets(t *testing.T) {
+	s := newScript(t)
+	pend := func(by string, number int64, first bool) error {
+		r := CommitRequest{Group: "g", Generation: -1, Offsets: map[TopicPartition]Offset{{"t", 0}: {Offset: number}}}
+		return s.c.Pend(t.Context(), by, r, 7, number, first)
+	}
+	for i, step := range []struct {
+		by     string
+		number int64
+		first  bool
+		want   error
+		then   func()
+	}{
+		{by: "a", number: 1, first: true},
+		{by: "b", number: 1, first: true, want: kerr.CoordinatorLoadInProgress, then: func() { s.elect(s.c.machine, 2) }},
+		{by: "b", number: 1, first: true, want: kerr.CoordinatorLoadInProgress}, // the offsets of a are there
+		{by: "b", number: 1, first: true},
+		{by: "c", number: 3, want: kerr.CoordinatorLoadInProgress},
+		{by: "d", number: 4, want: kerr.CoordinatorLoadInProgress},
+		{by: "d", number: 5}, // who goes on has heard the error, also without repeating the request
+		{by: "c", number: 6, want: kerr.CoordinatorLoadInProgress},
+	} {
+		if err := pend(step.by, step.number, step.first); !errors.Is(err, step.want) || (err != nil) != (step.want != nil) {
+			t.Errorf("step %d: %v, want %v", i, err, step.want)
+		}
+		if step.then != nil {
+			step.then()
+		}
+	}
+}
+
+// TestStableOffsetsOfOneMoment asks for offsets while transactions bring them and end. What was pending before a question is pending in
+// the answer, or committed: a consumer that got an older offset without a warning would read records twice.
+func TestStableOffsetsOfOneMoment(t *testing.T) {
+	tp := TopicPartition{"t", 0}
+	m := NewMachine()
+	var brought atomic.Int64
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for n := int64(1); n <= 50_000; n++ {
+			m.Apply(command{op: opPend, epoch: 1, group: "g", commitAs: -1, producer: 7, number: n, commit: map[TopicPartition]Offset{tp: {Offset: n}}}.encode())
+			brought.Store(n)
+			m.Apply(command{op: opSettle, epoch: 1, producer: 7, number: n, settled: true, before: n}.encode())
+		}
+	}()
+	for {
+		before := brought.Load()
+		offsets, unstable := m.stable("g")
+		if !unstable[tp] && offsets[tp].Offset < before {
+			t.Fatalf("offset %d is committed and none is pending, after %d was brought", offsets[tp].Offset, before)
+		}
+		select {
+		case <-done:
+			return
+		default:
 		}
 	}
 }

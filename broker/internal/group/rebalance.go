@@ -115,10 +115,9 @@ func (c *Coordinator) saveEmpty(g *group) {
 	c.save(g, func(err error) { g.unsaved = err != nil })
 }
 
-// gone is called after some of those who were members before were removed, or
-// only ids that nobody has joined with: the others share out anew what was the
-// members'; such an id had nothing, and at most a rebalance under way waited
-// for it.
+// gone is called after some of those who were members before were removed, or only ids that nobody
+// has joined with. The others share out again what was the members'. Such an id had nothing, and at
+// most a rebalance under way waited for it.
 func (c *Coordinator) gone(g *group, before []string) {
 	var lost []string
 	for _, id := range before {

@@ -19,8 +19,8 @@ import (
 
 var histories = flag.Int("histories", 100, "how many seeds TestSimulation runs")
 
-// TestSimulation has consumers come, crash, leave and be replaced, the coordinator move,
-// and its log refuse what is stored, in an order that the seed decides. Then:
+// TestSimulation has consumers come, crash, leave and be replaced. The coordinator moves, and its
+// log refuses what is stored, in an order that the seed decides. Then:
 //
 //   - nobody begins below an offset whose commit was acknowledged;
 //   - nobody is fenced who never had a rival, another process with its instance id;

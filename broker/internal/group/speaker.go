@@ -16,6 +16,7 @@ type Speaker struct {
 	connection string
 	next       string   // another connection
 	asked      []string // what that has asked once, the newest last: clients repeat several requests in turn
+	since      int64    // in which transaction that asked first; only HearsIn sets it
 }
 
 // mostAsked is how many requests of a new connection are remembered.
@@ -39,4 +40,16 @@ func (s *Speaker) Hears(connection string, what func() string) error {
 	}
 	*s = NewSpeaker(connection)
 	return nil
+}
+
+// HearsIn is Hears for requests of which a client sends one after the other. number is that of the producer's transaction. Whoever
+// comes with a later one than before has heard the error: not all clients repeat a request after it, but they go on with the next.
+func (s *Speaker) HearsIn(connection string, number int64, what func() string) error {
+	switch {
+	case s.next != connection:
+		s.since = number
+	case s.since < number:
+		*s = NewSpeaker(connection)
+	}
+	return s.Hears(connection, what)
 }

@@ -7,10 +7,9 @@ import (
 // maxReplaced is how many former selves of a static member are remembered.
 const maxReplaced = 5
 
-// takeOver gives a static member's place to the process that has come back
-// under its instance id, with a new member id; the old id is fenced. While
-// the group is stable, and protocol and topics stay, that needs no rebalance, but the
-// new id must be committed before its owner is told.
+// takeOver gives a static member's place to the process that has come back under its instance id,
+// with a new member id. The old id is fenced. While the group is stable, and protocol and topics
+// stay, that needs no rebalance. But the new id must be committed before its owner is told.
 func (c *Coordinator) takeOver(g *group, r *JoinRequest, old *member, id string) (*member, *wait[JoinResult], JoinResult, error) {
 	before := old.Member
 	ledBefore := g.leader

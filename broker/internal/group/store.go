@@ -18,22 +18,22 @@ type store struct {
 // save proposes the group's present state, after whatever it has stored
 // before. The lock is held.
 func (c *Coordinator) save(g *group, then func(error)) {
-	c.enqueue(g, store{cmd: command{op: opStore, epoch: c.epoch, group: g.id, meta: g.meta(c.Now())}, then: then})
+	c.enqueue(g, store{cmd: command{op: opStore, epoch: c.tenure.Epoch(), group: g.id, meta: g.meta(c.Now())}, then: then})
 }
 
-// saveLost stores that members have left, or that their sessions have ended.
-// What the others make of it is stored only when they have all joined again,
-// seconds later: a coordinator that takes over before that must not take the
-// lost ones for members, and wait for their sessions to end. The lock is held.
+// saveLost stores that members have left, or that their sessions have ended. What the others make
+// of it is stored only when they have all joined again, seconds later. A coordinator that takes
+// over before that must not take the lost ones for members, and wait for their sessions to end. The
+// lock is held.
 func (c *Coordinator) saveLost(g *group, members []string) {
-	c.enqueue(g, store{cmd: command{op: opLose, epoch: c.epoch, group: g.id, lost: members}, then: func(error) {}})
+	c.enqueue(g, store{cmd: command{op: opLose, epoch: c.tenure.Epoch(), group: g.id, lost: members}, then: func(error) {}})
 }
 
 func (c *Coordinator) enqueue(g *group, s store) {
 	g.stores = append(g.stores, s)
 	if len(g.stores) == 1 {
-		epoch := c.epoch
-		c.tasks.Go(func() { c.drain(g, epoch) })
+		epoch := c.tenure.Epoch()
+		c.tenure.Tasks.Go(func() { c.drain(g, epoch) })
 	}
 }
 
@@ -50,23 +50,23 @@ func outcome(ctx context.Context, done <-chan error) error {
 // drain proposes a group's stores one by one until none is left.
 func (c *Coordinator) drain(g *group, epoch int32) {
 	for {
-		c.mu.Lock()
+		c.tenure.Lock()
 		next := g.stores[0]
-		c.mu.Unlock()
-		err := c.propose(c.closing, next.cmd)
+		c.tenure.Unlock()
+		err := c.propose(c.tenure.Closing(), next.cmd)
 		if err != nil {
 			c.Log.Warn("group's state not stored", "group", g.id, "err", err)
 		}
-		c.mu.Lock()
+		c.tenure.Lock()
 		g.stores = g.stores[1:]
-		if c.epoch == epoch {
+		if c.tenure.Epoch() == epoch {
 			next.then(err)
 		}
 		if next.done != nil {
 			next.done <- err
 		}
 		done := len(g.stores) == 0
-		c.mu.Unlock()
+		c.tenure.Unlock()
 		if done {
 			return
 		}

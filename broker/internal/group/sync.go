@@ -34,7 +34,7 @@ func (c *Coordinator) Sync(ctx context.Context, r SyncRequest) (SyncResult, erro
 	if r.Group == "" {
 		return SyncResult{}, kerr.InvalidGroupID
 	}
-	err := c.enter()
+	err := c.tenure.Enter()
 	if errors.Is(err, kerr.CoordinatorLoadInProgress) {
 		err = kerr.RebalanceInProgress // clients expect nothing else here, and Java's ends with the other
 	}
@@ -42,7 +42,7 @@ func (c *Coordinator) Sync(ctx context.Context, r SyncRequest) (SyncResult, erro
 		return SyncResult{}, err
 	}
 	m, w, result, err := c.sync(&r)
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	if w == nil {
 		return result, err
 	}

@@ -76,10 +76,9 @@ func saltPassword(m Mechanism, password string, salt []byte, iterations int) ([]
 	return salted, nil
 }
 
-// fits reports whether a credential is of this password. It takes milliseconds.
-func (c Credential) fits(m Mechanism, password string) bool {
-	salted, err := saltPassword(m, password, c.Salt, c.Iterations)
-	return err == nil && subtle.ConstantTimeCompare(OfSalted(m, salted, nil, 0).StoredKey, c.StoredKey) == 1
+// isOf reports whether a credential is that of a salted password.
+func (c Credential) isOf(m Mechanism, salted []byte) bool {
+	return subtle.ConstantTimeCompare(OfSalted(m, salted, nil, 0).StoredKey, c.StoredKey) == 1
 }
 
 func mac(m Mechanism, key []byte, message string) []byte {

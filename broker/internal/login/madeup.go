@@ -36,16 +36,30 @@ func MadeUp(secret []byte, user string, m Mechanism, shapes iter.Seq[Shape]) Cre
 		drawn, _ := hkdf.Expand(sha512.New, secret, fmt.Sprintf("%s %s %s", what, m, user), length)
 		return drawn
 	}
-	chosen, highest := Shape{For: m, Iterations: LeastIterations, Salt: 16, Key: sha256.Size}, uint64(0)
+	chosen := Shape{For: m, Iterations: LeastIterations, Salt: 16, Key: sha256.Size}
 	if m == SHA512 {
 		chosen.Key = sha512.Size
 	}
+	// Ranks are drawn only where there is a choice: strangers may ask a thousand times a second.
+	rank := func(s Shape) uint64 { return binary.BigEndian.Uint64(draw(fmt.Sprint(s), 8)) }
+	fitting, highest := 0, uint64(0)
 	for s := range shapes {
-		if rank := binary.BigEndian.Uint64(draw(fmt.Sprint(s), 8)); s.For == m && rank >= highest {
-			chosen, highest = s, rank
+		if s.For != m {
+			continue
+		}
+		if fitting++; fitting == 1 {
+			chosen = s
+			continue
+		}
+		if fitting == 2 {
+			highest = rank(chosen)
+		}
+		if r := rank(s); r >= highest {
+			chosen, highest = s, r
 		}
 	}
-	c := Credential{Iterations: chosen.Iterations, Salt: draw("salt", chosen.Salt), StoredKey: draw("stored", chosen.Key), ServerKey: draw("server", chosen.Key)}
+	keys := draw("keys", 2*chosen.Key)
+	c := Credential{Iterations: chosen.Iterations, Salt: draw("salt", chosen.Salt), StoredKey: keys[:chosen.Key], ServerKey: keys[chosen.Key:]}
 	if chosen.Text {
 		for i, b := range c.Salt {
 			c.Salt[i] = letters[int(b)%len(letters)]

@@ -8,14 +8,17 @@ import (
 	"crypto/sha512"
 	"fmt"
 	"sync"
+	"time"
 )
 
-// Passwords judges passwords that come as they are. Each takes milliseconds, so it works on one at a time. It remembers
-// which password of a user was right: many clients of one user log in at once when a node has been restarted, and
-// they do not wait behind those who guess.
+// Passwords judges passwords that come as they are. Each takes milliseconds, so it works on one at
+// a time. It remembers which password of a user was right. Many clients of one user log in at once
+// when a node has been restarted. They do not wait behind those who guess.
 type Passwords struct {
 	turn chan struct{}
 	key  []byte // drawn anew in each process
+
+	guesses Guesses // guarded by turn
 
 	mu    sync.Mutex        // guards the following
 	right map[string][]byte // by user: remembered
@@ -46,8 +49,8 @@ func (p *Passwords) fits(ctx context.Context, user string, c Credential, passwor
 	if p.remembers(user, mark) { // meanwhile
 		return true, nil
 	}
-	if !c.fits(c.mechanism(), password) {
-		return false, nil
+	if fits, err := p.check(c, password); !fits || err != nil {
+		return false, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,6 +59,21 @@ func (p *Passwords) fits(ctx context.Context, user string, c Credential, passwor
 	}
 	p.right[user] = mark
 	return true, nil
+}
+
+// check reports whether a credential is of a password. It takes milliseconds, and longer while somebody guesses. Called with
+// turn held.
+func (p *Passwords) check(c Credential, password string) (fits bool, err error) {
+	m, salted := c.mechanism(), []byte(nil)
+	if p.guesses.Many(time.Now()) {
+		salted = saltInSlices(m, password, c.Salt, c.Iterations, time.Sleep)
+	} else if salted, err = saltPassword(m, password, c.Salt, c.Iterations); err != nil {
+		return false, err
+	}
+	if fits = c.isOf(m, salted); !fits {
+		p.guesses.Add(time.Now())
+	}
+	return fits, nil
 }
 
 func (p *Passwords) remembers(user string, mark []byte) bool {

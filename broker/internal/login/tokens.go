@@ -58,6 +58,15 @@ func NewTokens(url, issuer, audience string) *Tokens {
 	return &Tokens{url: url, issuer: issuer, audience: audience, client: &http.Client{CheckRedirect: secure}, now: time.Now, looking: make(chan struct{}, 1)}
 }
 
+// Look reads the issuer's keys, and returns why there are none.
+func (t *Tokens) Look(ctx context.Context) error {
+	keys, err := t.keysFor(ctx, "")
+	if err == nil && len(keys) == 0 {
+		err = fmt.Errorf("%s has no public key of the tokens' issuer (--sasl-oauthbearer-jwks-endpoint-url)", t.url)
+	}
+	return err
+}
+
 // Check returns for whom a token is, and when it counts no more. The error wraps ErrRefused, or says why nobody can be judged now.
 func (t *Tokens) Check(ctx context.Context, text string) (subject string, ends time.Time, err error) {
 	token, err := jwt.ParseSigned(text, signatures)

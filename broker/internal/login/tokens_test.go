@@ -114,6 +114,27 @@ func TestTokens(t *testing.T) {
 	}
 }
 
+// TestLook: what is wrong with the issuer's keys is known before the first token comes.
+func TestLook(t *testing.T) {
+	written := func(text []byte) string {
+		file := filepath.Join(t.TempDir(), "keys.json")
+		if err := os.WriteFile(file, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return "file:" + file
+	}
+	for url, want := range map[string]string{
+		written(published(t, newIssuer(t, "1"))): "",
+		"file:/nowhere":                          "open /nowhere: no such file",
+		written([]byte("admin:secret")):          "invalid character",
+		written([]byte(`{"keys":[]}`)):           "has no public key",
+	} {
+		if err := NewTokens(url, "me", "kafka").Look(t.Context()); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: %v, want %q", url, err, want)
+		}
+	}
+}
+
 // TestKeysOfTokens: a new key is found at once, and tokens with keys that nobody has do not have the issuer asked all the time.
 func TestKeysOfTokens(t *testing.T) {
 	first, second, stranger := newIssuer(t, "1"), newIssuer(t, "2"), newIssuer(t, "3")

@@ -73,11 +73,12 @@ func TestOrdinaryBuildHasNone(t *testing.T) {
 	}
 	all := bugs(t)
 	dir := t.TempDir()
-	build := func(name string, flags ...string) []byte {
+	build := func(name, tags string) []byte { // as make does, which finds in the cache what is compiled here
 		t.Helper()
 		path := filepath.Join(dir, name)
-		args := append(append([]string{"build", "-buildvcs=false", "-o", path}, flags...), broker)
-		if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
+		cmd := exec.Command("go", "build", "-buildvcs=false", "-trimpath", "-tags", tags, "-o", path, broker)
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("build: %v\n%s", err, out)
 		}
 		body, err := os.ReadFile(path)
@@ -86,7 +87,7 @@ func TestOrdinaryBuildHasNone(t *testing.T) {
 		}
 		return body
 	}
-	ordinary, planted := build("ordinary"), build("planted", "-tags", "mutants")
+	ordinary, planted := build("ordinary", "nethttpomithttp2"), build("planted", "nethttpomithttp2 mutants")
 	for _, name := range append([]string{"LOCKSTEP_MUTANT"}, values(all)...) {
 		if bytes.Contains(ordinary, []byte(name)) {
 			t.Errorf("the ordinary build contains %q", name)

@@ -8,8 +8,8 @@ import (
 	"lockstep/broker/internal/config"
 )
 
-// BenchmarkFollowerFetch is a fetch of one small record from a follower, by 1
-// and by 64 readers with a connection each: what it costs to confirm each.
+// BenchmarkFollowerFetch is a fetch of one small record from a follower, by 1 and by 64 readers
+// with a connection each. It tells what it costs to confirm each.
 func BenchmarkFollowerFetch(b *testing.B) {
 	for _, c := range []struct {
 		name, consistency string

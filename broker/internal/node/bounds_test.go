@@ -23,7 +23,7 @@ import (
 // client's time-out, which is shorter here. Each request behind it has a moment more.
 const oneBound = 8 * time.Second
 
-// questions has a request of each API that may have to wait for shard 0: most are about a topic
+// questions has a request of each API that may have to wait for shard 0. Most are about a topic
 // that the node has not heard of. id is a group's.
 func questions(id string) map[kmsg.Key]kmsg.Request {
 	const unheard, timeout = "unheard", 1500
@@ -137,6 +137,7 @@ func TestOneSlowAnswerHoldsNobodyUp(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			c := startThree(t, func(*config.Config) {})
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

@@ -59,6 +59,7 @@ func salted(t *testing.T, password string, c login.Credential) (salted, key []by
 // TestNoPasswordIsKept runs a cluster whose clients log in, and looks for their passwords in all that it logs, shows
 // and stores. What passwords are checked by is stored, and never shown.
 func TestNoPasswordIsKept(t *testing.T) {
+	t.Parallel()
 	const first, second, wrong = "canary-of-admin", "canary-of-bob", "canary-that-is-wrong"
 	told, file := &shown{}, filepath.Join(t.TempDir(), "first")
 	if err := os.WriteFile(file, []byte("admin:"+first), 0o600); err != nil {

@@ -42,6 +42,18 @@ var (
 		"Oldest Raft entry that this node keeps of the shard.", "shard")
 	snapshotIndex = metrics.Gauge("lockstep_snapshot_index",
 		"Raft entry up to which the shard's newest snapshot on this node reaches.", "shard")
+	runsMended = metrics.Counter("lockstep_damaged_runs_mended_total",
+		"Runs of record batches that the disk had damaged, and that this node, as leader, has replaced by those of another node.")
+	runsDamaged = metrics.Gauge("lockstep_damaged_runs",
+		"Runs of record batches that this node, as leader, has found damaged, and that no other node gives whole: their part of the log stays on the disk.")
+	checkedBytes = metrics.Counter("lockstep_damage_checked_bytes_total",
+		"Bytes of old log files that this node has read again to find what the disk has damaged.")
+	segmentsMended = metrics.Counter("lockstep_damaged_segments_mended_total",
+		"Log files that the disk had damaged, and that this node has written again with what other nodes have.")
+	segmentsDamaged = metrics.Gauge("lockstep_damaged_segments",
+		"Log files that the disk has damaged, and of which no other node gives all that is missing.")
+	producers = metrics.Gauge("lockstep_producers",
+		"Idempotent producers that partitions on this node know. One counts in each partition that it has written to.")
 	underReplicated = metrics.Gauge("lockstep_under_replicated_partitions",
 		"Partitions that this node leads and of which a follower is not in sync.")
 	groupOffset = metrics.Gauge("lockstep_group_offset",
@@ -74,7 +86,9 @@ var (
 // collect writes everything to the page.
 func (c collector) collect(page *metrics.Page) {
 	gauge := page.Add
-	followers := make([][]shard.Progress, len(c.n.shards))
+	followers, mended, damaged := make([][]shard.Progress, len(c.n.shards)), int64(0), int64(0)
+	var searched shard.Searched
+	known := 0
 	for i, s := range c.n.shards {
 		st, id := s.Status(), strconv.Itoa(int(s.ID()))
 		followers[i] = s.Followers()
@@ -94,6 +108,11 @@ func (c collector) collect(page *metrics.Page) {
 			leading = 1
 		}
 		gauge(leads, leading, id)
+		m, d := s.Damages()
+		mended, damaged = mended+m, damaged+d
+		found := s.Searched()
+		searched.Bytes, searched.Mended, searched.Damaged = searched.Bytes+found.Bytes, searched.Mended+found.Mended, searched.Damaged+found.Damaged
+		known += s.KnownProducers()
 		disk := s.Storage()
 		gauge(segments, float64(disk.Segments), id)
 		gauge(logBytes, float64(disk.LogBytes), id)
@@ -101,6 +120,12 @@ func (c collector) collect(page *metrics.Page) {
 		gauge(firstIndex, float64(disk.FirstIndex), id)
 		gauge(snapshotIndex, float64(disk.SnapshotIndex), id)
 	}
+	gauge(producers, float64(known))
+	gauge(runsMended, float64(mended))
+	gauge(runsDamaged, float64(damaged))
+	gauge(checkedBytes, float64(searched.Bytes))
+	gauge(segmentsMended, float64(searched.Mended))
+	gauge(segmentsDamaged, float64(searched.Damaged))
 	gauge(clusterLevel, float64(c.n.control.Level()))
 	for _, t := range c.n.control.Topics() {
 		for p, id := range t.Shards {

@@ -15,6 +15,7 @@ import (
 
 // TestMetricsOfGroups has a group commit, and writes on; then a follower dies.
 func TestMetricsOfGroups(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(*config.Config) {})
 	c.behind("g", kgo.SeedBrokers(c.cfgs[0].Listen, c.cfgs[1].Listen, c.cfgs[2].Listen))
 	told := func(lines ...string) func() bool { // by nodes that run

@@ -11,11 +11,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"lockstep/broker/internal/config"
+	"lockstep/broker/internal/partition"
+	"lockstep/broker/internal/recordbatch"
 )
 
 // TestCompactedTopics writes with each codec to a topic that is compacted soon. A consumer of each node finds the newest values, and no
 // tombstone after its time.
 func TestCompactedTopics(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(cfg *config.Config) { cfg.RetentionCheck = 50 * time.Millisecond })
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -93,5 +96,75 @@ func TestCompactedTopics(t *testing.T) {
 	}
 	if rounds < 2 {
 		t.Errorf("%v rounds are counted", rounds)
+	}
+}
+
+// TestMarkersGo: the markers of old transactions go, on every node, and readers of committed ones still get what the same producer has
+// written since.
+func TestMarkersGo(t *testing.T) {
+	c := startThree(t, func(cfg *config.Config) { cfg.RetentionCheck = 50 * time.Millisecond })
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	p := c.client(kgo.TransactionalID("id"), kgo.DefaultProduceTopic("t"))
+	create := kmsg.NewPtrCreateTopicsRequest()
+	rt := kmsg.NewCreateTopicsRequestTopic()
+	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = "t", 1, -1
+	for name, value := range map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "segment.ms": "1", "delete.retention.ms": "1"} {
+		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: kmsg.StringPtr(value)})
+	}
+	create.Topics = append(create.Topics, rt)
+	if resp, err := create.RequestWith(ctx, p); err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	for n := range 10 {
+		if err := p.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.ProduceSync(ctx, kgo.KeySliceRecord(fmt.Append(nil, "key ", n), []byte("x"))).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		if err := p.EndTransaction(ctx, kgo.TransactionEndTry(n%2 == 1)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for i, n := range c.nodes {
+		topic := c.nodes[0].control.Topic("t")
+		log := n.shards[topic.Shards[0]].Partition(partition.Key{Topic: topic.ID})
+		markers := func() (count int) {
+			for offset := log.LogStart(); offset < log.HighWatermark(); {
+				run, err := log.Stored(offset)
+				if err != nil {
+					t.Fatal(err)
+				}
+				for rest := run.Batches; len(rest) > 0; {
+					var b recordbatch.Batch
+					if b, rest, err = recordbatch.Next(rest); err != nil {
+						t.Fatal(err)
+					}
+					if b.IsControl() {
+						count++
+					}
+				}
+				offset = run.To
+			}
+			return count
+		}
+		c.until(fmt.Sprintf("node %d has only the newest marker", i+1), func() bool { return log.HighWatermark() == 20 && markers() == 1 })
+		if told := log.Aborted(0, 20); len(told) > 0 {
+			t.Errorf("node %d tells readers of aborted transactions whose markers are gone: %v", i+1, told)
+		}
+		reader := c.client(kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.ConsumeTopics("t"), kgo.Rack(c.cfgs[i].Rack), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+		for want := 1; want < 10; {
+			fetches := reader.PollFetches(ctx)
+			if err := fetches.Err(); err != nil {
+				t.Fatalf("node %d, before key %d: %v", i+1, want, err)
+			}
+			for _, r := range fetches.Records() {
+				if string(r.Key) != fmt.Sprint("key ", want) {
+					t.Fatalf("node %d: %s, want key %d", i+1, r.Key, want)
+				}
+				want += 2
+			}
+		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"lockstep/broker/internal/config"
+	"lockstep/broker/internal/controller"
 	"lockstep/broker/internal/recordbatch/batchtest"
 	"lockstep/broker/internal/shard"
 )
@@ -43,9 +44,8 @@ func write(t testing.TB, cl *kgo.Client, text string, n int) {
 	}
 }
 
-// TestNobodyWritesToADeletedTopic: node 2 leads shard 1 and hears nothing of shard 0, where the topic is
-// deleted and made again. It takes no records by name until it knows the new topic.
-func TestNobodyWritesToADeletedTopic(t *testing.T) {
+// startGated starts three nodes, of which the first two reach each other only through gates.
+func startGated(t *testing.T) (*three, []*gate) {
 	var gates []*gate
 	c := startThree(t, func(cfg *config.Config) {
 		cfg.Relay = false // or node 2 hears of everything through node 3
@@ -56,6 +56,14 @@ func TestNobodyWritesToADeletedTopic(t *testing.T) {
 			cfg.Peers[other] = g.address
 		}
 	})
+	return c, gates
+}
+
+// TestNobodyWritesToADeletedTopic: node 2 leads shard 1 and hears nothing of shard 0, where the topic is
+// deleted and made again. It takes no records by name until it knows the new topic.
+func TestNobodyWritesToADeletedTopic(t *testing.T) {
+	t.Parallel()
+	c, gates := startGated(t)
 	lead := func(node int32) {
 		t.Helper()
 		c.until(fmt.Sprintf("node %d leads shard 1", node), func() bool {
@@ -130,6 +138,57 @@ func TestNobodyWritesToADeletedTopic(t *testing.T) {
 			}
 			next++
 		})
+	}
+}
+
+// TestDeletedByName: node 2 has not heard that the topic was deleted and made again. It is asked to delete it while it cannot reach the leader
+// of shard 0, and can at the second try. Once it says that this is done, there is no topic of that name.
+func TestDeletedByName(t *testing.T) {
+	t.Parallel()
+	c, gates := startGated(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	c.until("node 1 leads shard 0", func() bool { return c.nodes[0].shards[0].Status().Ready })
+	for range 5 {
+		if _, err := c.nodes[2].control.CreateTopic(ctx, controller.TopicSpec{Name: "t", Partitions: 1, ReplicationFactor: -1}); err != nil {
+			t.Fatal(err)
+		}
+		old := c.nodes[2].control.Topic("t")
+		c.until("node 2 knows the topic", func() bool { now := c.nodes[1].control.Topic("t"); return now != nil && now.ID == old.ID })
+		for _, g := range gates {
+			g.cut()
+		}
+		remove := func(node int) error {
+			cl := byName(t, c.cfgs[node].Listen)
+			deletion := kmsg.NewPtrDeleteTopicsRequest()
+			deletion.Topics, deletion.TimeoutMillis = []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("t")}}, 10_000
+			resp, err := cl.SeedBrokers()[0].Request(ctx, deletion)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode)
+		}
+		if err := remove(2); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.nodes[2].control.CreateTopic(ctx, controller.TopicSpec{Name: "t", Partitions: 1, ReplicationFactor: -1}); err != nil {
+			t.Fatal(err)
+		}
+		if c.nodes[1].control.Deleted(old.ID) {
+			t.Fatal("node 2 has heard of the deletion: this test does not test")
+		}
+		done := make(chan error, 1)
+		go func() { done <- remove(1) }()
+		time.Sleep(200 * time.Millisecond)
+		for _, g := range gates {
+			g.heal()
+		}
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+		if c.nodes[1].control.Topic("t") != nil {
+			t.Fatal("the topic is still there")
+		}
 	}
 }
 

@@ -66,6 +66,7 @@ func fillDisk(t *testing.T, dir string) (name string) {
 // TestFullDisk fills a real disk with records, and then with another program's. The node lives,
 // deletes a topic, and takes records again, without being told.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	dir := smallDisk(t)
 	cfg := alone(t, filepath.Join(dir, "data"))
 	cfg.Shards, cfg.SegmentBytes = 2, 2<<20

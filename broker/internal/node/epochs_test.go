@@ -19,6 +19,7 @@ import (
 // TestEpochsOfATopicMadeAgain makes a topic again in a shard of a lower term. No node tells clients a
 // lower leader epoch than before, and records carry the epoch that metadata names.
 func TestEpochsOfATopicMadeAgain(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(*config.Config) {})
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()

@@ -78,11 +78,15 @@ func (a asker) facts() (all []string) {
 		all = append(all, fmt.Sprintf("topic %s: id %x, %d partitions, configs %v", *t.Topic, t.TopicID, len(t.Partitions), a.configs(*t.Topic)))
 		for p := range int32(len(t.Partitions)) {
 			all = append(all, a.partition(*t.Topic, p)...)
+			if *t.Topic == "compacted" || *t.Topic == "balances" || *t.Topic == "exact" {
+				all = append(all, a.newest(*t.Topic, p)...)
+			}
 		}
 	}
 	for _, g := range ask[*kmsg.ListGroupsResponse](a, kmsg.NewPtrListGroupsRequest()).Groups {
 		all = append(all, a.group(g.Group)...)
 	}
+	all = append(append(all, a.rights()...), a.transactionalIDs()...)
 	slices.Sort(all)
 	return all
 }

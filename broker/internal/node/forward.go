@@ -65,8 +65,8 @@ func (n *Node) dispatchOpen(ctx context.Context, node int32, listener string, re
 	return n.server.Dispatch(ctx, api.Caller{Listener: listener}, request)
 }
 
-// appendCaller appends the listener's name, the principal, the host and the connection's name, each with its length before it as a
-// varint, as Kafka's compact strings.
+// appendCaller appends the listener's name, the principal, the host and the connection's name. Each
+// has its length before it as a varint, as Kafka's compact strings.
 func appendCaller(b []byte, c api.Caller) []byte {
 	b = kbin.AppendCompactString(b, c.Listener)
 	b = kbin.AppendCompactString(b, c.Principal.String())

@@ -33,6 +33,7 @@ func (c *three) overview(i int, query string) *overview.View {
 // TestClusterOverview looks at a cluster from each node, while all is well, without one node, and
 // without a majority.
 func TestClusterOverview(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(*config.Config) {})
 	const group = "<script>alert(1)</script>"
 	write := c.behind(group, kgo.SeedBrokers(c.cfgs[0].Listen, c.cfgs[1].Listen, c.cfgs[2].Listen), kgo.ClientID("<b>reader"))

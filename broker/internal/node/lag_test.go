@@ -13,8 +13,8 @@ import (
 	"lockstep/broker/internal/shard"
 )
 
-// TestLagIsTold stops a follower and looks at what its leader tells of it, in
-// the replica state and the metrics; and again when it is back.
+// TestLagIsTold stops a follower and looks at what its leader tells of it, in the replica state and
+// the metrics. It looks again when the follower is back.
 func TestLagIsTold(t *testing.T) {
 	c := startThree(t, func(*config.Config) {})
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.cfgs[0].Listen, c.cfgs[1].Listen, c.cfgs[2].Listen), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"),

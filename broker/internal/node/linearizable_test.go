@@ -31,9 +31,8 @@ func newSession(t testing.TB, name, address string) *session {
 	return &session{t, name, cl}
 }
 
-// ask asks again as long as the answer is an error to be tried again, which is
-// what a client does; the last code is returned when there was no other answer
-// in time.
+// ask asks again as long as the answer is an error to be tried again, which is what a client does.
+// The last code is returned when there was no other answer in time.
 func (s *session) ask(req kmsg.Request, code func(kmsg.Response) int16) (kmsg.Response, int16) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), 15*time.Second)
@@ -95,6 +94,7 @@ func (s *session) highWatermark(id [16]byte, offset int64) (hw int64, bytes int)
 // TestReadYourWrites writes through the leader, and reads what was acknowledged
 // at once on every node's linearizable listener, while the leader changes.
 func TestReadYourWrites(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(cfg *config.Config) { cfg.ListenerConsistency = map[string]string{"local": config.Linearizable} })
 	writer, err := kgo.NewClient(kgo.SeedBrokers(c.cfgs[0].Listen), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
 	if err != nil {
@@ -146,6 +146,7 @@ func TestReadYourWrites(t *testing.T) {
 // TestNothingStaleWithoutAQuorum: with its peers gone, a node answers nothing
 // on its linearizable listener, and goes on answering on the other.
 func TestNothingStaleWithoutAQuorum(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(cfg *config.Config) {
 		cfg.ListenerConsistency, cfg.Lease = map[string]string{"local": config.Linearizable}, time.Second
 	})

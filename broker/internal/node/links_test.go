@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"lockstep/broker/internal/config"
+	"lockstep/broker/internal/rafttransport/linktest"
 )
 
 // longestStop is how long a client may stand still when one directed link breaks.
@@ -21,23 +22,30 @@ const longestStop = 2 * time.Second
 // every node new topics can be made and written at once, by producers that are new as well. The
 // writer and the readers that there are go on, and no other leader is elected.
 func TestOneBrokenLink(t *testing.T) {
-	edges := map[[2]int32]*edge{}
+	edges := map[[2]int32]*linktest.Proxy{}
 	cut := cuttable(t, edges)
 	c := startThree(t, func(cfg *config.Config) { cfg.Shards, cfg.Relay = 6, true; cut(cfg) })
 	flow := c.flow()
 	for i, broken := range []struct {
 		from, to int32
-		fault    fault
+		how      string
 	}{
-		{1, 2, refused}, {2, 3, refused}, {1, 3, deaf}, {3, 2, deaf}, {2, 1, unanswered}, {3, 1, unanswered},
+		{1, 2, "refused"}, {2, 3, "refused"}, {1, 3, "silent"}, {3, 2, "silent"}, {2, 1, "unanswered"}, {3, 1, "unanswered"},
 	} {
-		t.Run(fmt.Sprintf("%d to %d %s", broken.from, broken.to, broken.fault), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d to %d %s", broken.from, broken.to, broken.how), func(t *testing.T) {
 			defer func(parent testing.TB) { c.t = parent }(c.t)
 			c.t = t
 			path := func() string { return c.nodes[broken.from-1].pathTo(broken.to) }
 			e, terms := edges[[2]int32{broken.from, broken.to}], c.terms()
 			flow.reset()
-			e.set(broken.fault)
+			switch broken.how {
+			case "refused": // connections are reset, new ones too
+				e.Sever()
+			case "silent": // nothing arrives on either side, and nobody is told
+				e.Silence()
+			case "unanswered": // what the dialler says arrives, and the answers do not
+				e.Back.Shut()
+			}
 			var clients sync.WaitGroup
 			for at := range c.nodes {
 				clients.Go(func() {
@@ -57,12 +65,29 @@ func TestOneBrokenLink(t *testing.T) {
 			if slices.Max(stops[:]) > longestStop {
 				t.Errorf("somebody stood still for too long: %v", stops)
 			}
-			e.set(unharmed)
+			e.Heal()
 			c.until("the direct path is taken again", func() bool { return path() == "direct" })
 			if now := c.terms(); now != terms {
 				t.Errorf("somebody stood for election: terms went from %v to %v", terms, now)
 			}
 		})
+	}
+}
+
+// cuttable has every node of a cluster dial the others through edges of its own: by node that
+// dials and node that is dialled.
+func cuttable(t testing.TB, edges map[[2]int32]*linktest.Proxy) func(*config.Config) {
+	return func(c *config.Config) {
+		peers := map[int32]string{}
+		for id, address := range c.Peers {
+			if id != c.NodeID {
+				e := linktest.New(t, address)
+				edges[[2]int32{c.NodeID, id}] = e
+				address = e.Addr()
+			}
+			peers[id] = address
+		}
+		c.Peers = peers
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 // TestClientsHearOfTheirOwnListeners runs three nodes with two listeners each. A client of either
 // is only told addresses of its kind, also by a node that was emptied and has others answer.
 func TestClientsHearOfTheirOwnListeners(t *testing.T) {
+	t.Parallel()
 	dial := map[string][]string{} // addresses by listener, of nodes 1 to 3
 	c := startThree(t, func(cfg *config.Config) {
 		in, ex := freeAddr(t), freeAddr(t)

@@ -21,6 +21,7 @@ import (
 // TestLoginToALonelyNode: a node that was restarted and hears no other one may not know the newest users. It lets the
 // super user in, and tells nobody else that the password is wrong, until it has heard the others.
 func TestLoginToALonelyNode(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "first")
 	if err := os.WriteFile(file, []byte("admin:admin"), 0o600); err != nil {
 		t.Fatal(err)

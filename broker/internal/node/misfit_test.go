@@ -9,9 +9,10 @@ import (
 	"lockstep/broker/internal/config"
 )
 
-// TestAnotherClustersData starts node 2 of a cluster on what node 2 of another one has stored: it ends and says why, and
-// the others, which have not taken anything from it, go on with their own.
+// TestAnotherClustersData starts node 2 of a cluster on what node 2 of another one has stored. It
+// ends and says why. The others have not taken anything from it, and go on with their own.
 func TestAnotherClustersData(t *testing.T) {
+	t.Parallel()
 	nothing := func(*config.Config) {}
 	other := startThree(t, nothing)
 	for i := range other.stops {

@@ -17,6 +17,7 @@ import (
 // TestEmptiedNodeNamesBrokers empties a node's disk while another node is down. The node does not
 // know its cluster then. Clients that ask it learn all the same who is there, and what can be read.
 func TestEmptiedNodeNamesBrokers(t *testing.T) {
+	t.Parallel()
 	c := startThree(t, func(*config.Config) {})
 	writer, err := kgo.NewClient(kgo.SeedBrokers(c.cfgs[0].Listen), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
 	if err != nil {

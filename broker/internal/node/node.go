@@ -84,7 +84,7 @@ func Open(cfg *config.Config, version string, logs func(component string) *slog.
 
 func (n *Node) open() (err error) {
 	if n.cfg.SpeaksTLS() {
-		if n.certs, err = certs.Open(certs.Files{Key: n.cfg.Keystore, Trust: n.cfg.Truststore}, n.logs("certs")); err != nil {
+		if n.certs, err = certs.Open(certs.Files{Key: n.cfg.Keystore, Trust: n.cfg.Truststore, Node: n.cfg.PeerHost(), Hosts: n.cfg.TLSHosts()}, n.logs("certs")); err != nil {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (n *Node) open() (err error) {
 			}
 			l = tls.NewListener(l, n.certs.Server(auth))
 		}
-		n.web = serveWeb(l)
+		n.web = serveWeb(l, n.log)
 	}
 	machines, err := n.openShards(machine)
 	if err != nil {
@@ -167,7 +167,7 @@ func (n *Node) openShards(meta *controller.Machine) (machines, error) {
 	n.shards = make([]*shard.Shard, n.cfg.Shards)
 	var opening errgroup.Group
 	opening.SetLimit(4)
-	pace := &shard.Pace{}
+	pace, search := &shard.Pace{}, shard.NewSearch(n.cfg.DamageCheck)
 	for i := range n.shards {
 		m.groups, m.transactions = append(m.groups, group.NewMachine()), append(m.transactions, transaction.NewMachine())
 		kinds := map[byte]shard.Machine{shard.KindGroups: m.groups[i], shard.KindTransactions: m.transactions[i]}
@@ -178,7 +178,7 @@ func (n *Node) openShards(meta *controller.Machine) (machines, error) {
 			n.shards[i], err = shard.Open(shard.Options{
 				ID: uint32(i), Node: n.cfg.NodeID, Replicas: replicas(n.cfg), Dir: filepath.Join(n.cfg.DataDir, shardsDir),
 				Sync: n.cfg.FsyncAlways, Mux: n.mux, Machines: kinds, Level: meta.Level,
-				SegmentBytes: n.cfg.SegmentBytes, Log: n.logs("shard").With("shard", i), Fatal: n.fail, OnGrowth: n.noteGrowth, Reserve: n.reserve, Pace: pace,
+				SegmentBytes: n.cfg.SegmentBytes, Log: n.logs("shard").With("shard", i), Fatal: n.fail, OnGrowth: n.noteGrowth, Reserve: n.reserve, Pace: pace, Search: search, Lasting: n.lasting,
 			})
 			return err
 		})
@@ -219,6 +219,8 @@ func (n *Node) openAPI(meta *controller.Machine, machines machines) error {
 			},
 			NewProducerID: func(ctx context.Context) (int64, error) { return n.api.NewProducerID(ctx, uint32(i)) },
 			GroupShard:    func(id string) uint32 { return uint32(group.ShardOf(id, n.cfg.Shards)) },
+			Expiration:    n.cfg.TransactionalIDExpiration,
+			MaxIDs:        int(n.cfg.TransactionalIDs()) / n.cfg.Shards,
 			Log:           n.logs("transaction"),
 		}))
 	}
@@ -240,13 +242,13 @@ func (n *Node) openAPI(meta *controller.Machine, machines machines) error {
 	return n.server.Listen()
 }
 
-// connectionMemory is what a connection takes whose consumer waits for records, in bytes, with some room: 22 KB were
-// measured with 4 partitions each, and TLS takes 13 KB more.
+// connectionMemory is what a connection takes whose consumer waits for records, in bytes, with some
+// room. That is 22 KB with 4 partitions each, and 13 KB more with TLS.
 const connectionMemory = 40 << 10
 
-// mostConnections is how many clients there may be at once. What else the process opens, it
-// cannot do without: logs, also old files of theirs that clients read, peers, and HTTP, by
-// which an operator learns that there are too many.
+// mostConnections is how many clients there may be at once. What else the process opens, it cannot
+// do without: logs, also old files of theirs that clients read, peers, and HTTP. By HTTP an
+// operator learns that there are too many.
 func mostConnections(c *config.Config) int {
 	most := math.MaxInt32
 	if c.Memory > 0 {
@@ -300,6 +302,7 @@ func (n *Node) Run(ctx context.Context) error {
 	run(&base, under, n.control.Run)
 	run(&base, under, n.retain)
 	run(&base, under, n.compact)
+	run(&base, under, n.forgetProducers)
 	run(&base, under, n.watchDisk)
 	if n.certs != nil {
 		run(&base, under, n.certs.Run)

@@ -18,17 +18,22 @@ import (
 // upgraded is a node of this version on data that another has written.
 type upgraded struct {
 	asker
-	cfg  *config.Config
-	node *Node
-	stop func()
+	cfg           *config.Config
+	addr, secured string // where clients log in: secured
+	node          *Node
+	stop          func()
 }
 
 func upgrade(t *testing.T, dir string) *upgraded {
 	t.Helper()
 	u := &upgraded{cfg: alone(t, dir)}
 	u.cfg.SegmentBytes, u.cfg.RetentionCheck = 64<<10, 100*time.Millisecond
-	u.cfg.OffsetsRetention = 0 // what is committed here gets older than any limit
-	u.asker = askerOf(t, u.cfg.Listen)
+	const ages = 100 * 365 * 24 * time.Hour // the test data gets older than any default
+	u.cfg.OffsetsRetention, u.cfg.ProducerIDExpiration, u.cfg.TransactionalIDExpiration = 0, ages, ages
+	u.addr, u.secured = u.cfg.Listen, freeAddr(t)
+	u.cfg.Listen = "PLAINTEXT://" + u.addr + ",SASL_PLAINTEXT://" + u.secured
+	u.cfg.Authorizer, u.cfg.SuperUsers = config.AuthorizerLog, []string{"User:ANONYMOUS", "User:" + oldAdmin}
+	u.asker = askerOf(t, u.addr)
 	t.Cleanup(func() { u.stop() })
 	return u
 }
@@ -46,13 +51,15 @@ func (u *upgraded) start(most int) {
 	}
 }
 
-// check compares what clients learn with what they knew. Topics named new… are left out, and from level 3 on the
-// batches of the compacted one.
+// check compares what clients learn with what they knew. It leaves out topics named new…, and from level 3 on the batches of compacted
+// ones. Until level 3 nobody had asked for the newest record of each key.
 func (u *upgraded) check(when string, known []string) {
 	u.t.Helper()
+	asked := len(linesOf(known, "newest of ")) > 0
 	but := func(line string) bool {
-		return strings.HasPrefix(strings.TrimPrefix(line, "topic "), "new") ||
-			u.node.control.Level() >= 3 && strings.HasPrefix(line, "compacted-0: ") && strings.Contains(line, " codec ")
+		compacted := strings.HasPrefix(line, "compacted-") || strings.HasPrefix(line, "balances-")
+		return strings.HasPrefix(strings.TrimPrefix(line, "topic "), "new") && !(asked && strings.HasPrefix(line, "newest of ")) ||
+			u.node.control.Level() >= 3 && compacted && strings.Contains(line, " codec ")
 	}
 	now, known := slices.DeleteFunc(u.facts(), but), slices.DeleteFunc(slices.Clone(known), but)
 	for _, diff := range []struct {
@@ -70,9 +77,9 @@ func (u *upgraded) check(when string, known []string) {
 	}
 }
 
-// repeat sends every batch again that the partitions still know of its producer, the newest five
-// of each, and fails unless the node answers with the offset of the first copy. The compacted topic has records
-// without keys, which are refused by now.
+// repeat sends every batch again that the partitions still know of its producer, the newest five of
+// each. It fails unless the node answers with the offset of the first copy. The compacted topic has
+// records without keys, which are refused by now.
 func (u *upgraded) repeat(when string) {
 	u.t.Helper()
 	again := 0
@@ -110,27 +117,35 @@ func (u *upgraded) produce(topic string, partition int32, batch []byte) (base in
 // TestOpensOldData: every build opens what released versions wrote, at their level, and after the cluster has
 // risen.
 func TestOpensOldData(t *testing.T) {
-	for version, level := range map[string]int{"7c5aedd": 1, "2451e7d": 2} {
-		t.Run(version, func(t *testing.T) { opensOldData(t, version, level) })
+	t.Parallel()
+	for version, level := range map[string]int{"7c5aedd": 1, "2451e7d": 2, "aa30b56": 3} {
+		t.Run(version, func(t *testing.T) {
+			t.Parallel()
+			opensOldData(t, version, level)
+		})
 	}
 }
 
 func opensOldData(t *testing.T, version string, level int) {
 	dir, known := olddata.Unpack(t, "testdata", version)
-	u := upgrade(t, dir)
+	u, users := upgrade(t, dir), level >= 3
 	for ; level <= controller.HighestLevel; level++ {
 		for _, when := range []string{"at", "started again at"} {
 			when = fmt.Sprintf("%s level %d", when, level)
 			u.start(level)
+			u.node.lookAtProducers(t.Context(), &memoryOfProducers{expiration: u.cfg.ProducerIDExpiration}, time.Now()) // as it does after a second
 			u.check(when, known)
 			u.repeat(when)
+			if users {
+				u.letsIn(when)
+			}
 			u.stop()
 		}
 	}
 
 	// Writing goes on. It brings new segments and snapshots. When what was written goes, the old records are written again.
 	u.start(controller.HighestLevel)
-	cl, err := kgo.NewClient(kgo.SeedBrokers(u.cfg.Listen), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(u.addr), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Fatal(err)
 	}

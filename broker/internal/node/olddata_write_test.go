@@ -22,10 +22,12 @@ import (
 type writer struct {
 	asker
 	binary, dir, addr, http string
+	secured                 string // where clients log in
 	process                 *exec.Cmd
 }
 
-// TestWriteOldData writes testdata/<version>.tar.zst anew, with the broker that OLD_BROKER names:
+// TestWriteOldData writes testdata/<version>.tar.zst and <version>-open.tar.zst again, with the broker that OLD_BROKER names, which
+// knows level 3:
 //
 //	OLD_BROKER=/tmp/old-broker go test ./broker/internal/node -run TestWriteOldData
 func TestWriteOldData(t *testing.T) {
@@ -33,14 +35,10 @@ func TestWriteOldData(t *testing.T) {
 	if binary == "" {
 		t.Skip("OLD_BROKER names no broker that is to write test data")
 	}
-	version, err := exec.CommandContext(t.Context(), binary, "--version").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	w := &writer{binary: binary, dir: t.TempDir(), addr: freeAddr(t), http: freeAddr(t)}
-	w.asker = askerOf(t, w.addr)
+	w := newWriter(t, binary)
 	w.start()
 	w.topics()
+	w.giveRights()
 	plain, producer := w.client(), w.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	w.produceLarge(producer, "gone", 0)
 	w.codecs()
@@ -52,21 +50,50 @@ func TestWriteOldData(t *testing.T) {
 	w.restart()
 	w.deleteTopics(plain)
 	w.fill(producer, 2)
+	w.transactions(6)
 	w.restart()
 	w.pass(producer)
 	w.fill(producer, 3)
-	known := strings.Join(w.facts(), "\n") + "\n"
-	w.kill()
-	if err := os.WriteFile(filepath.Join(w.dir, "facts.txt"), []byte(known), 0o600); err != nil {
-		t.Fatal(err)
+	w.pack("")
+
+	newWriter(t, binary).writeOpen()
+}
+
+func newWriter(t *testing.T, binary string) *writer {
+	t.Helper()
+	w := &writer{binary: binary, dir: t.TempDir(), addr: freeAddr(t), secured: freeAddr(t), http: freeAddr(t)}
+	w.asker = askerOf(t, w.addr)
+	return w
+}
+
+// pack writes the broker's data to testdata, with what clients know of it, as soon as compaction has nothing more to do. The broker
+// is killed.
+func (w *writer) pack(suffix string) {
+	w.t.Helper()
+	version, err := exec.CommandContext(w.t.Context(), w.binary, "--version").Output()
+	if err != nil {
+		w.t.Fatal(err)
 	}
-	pack(t, w.dir, filepath.Join("testdata", strings.TrimSpace(string(version))+".tar.zst"))
+	var known []string
+	for before := w.facts(); !slices.Equal(known, before); {
+		time.Sleep(time.Second) // ten looks at what is to be compacted
+		known, before = before, w.facts()
+	}
+	w.kill()
+	if err := os.WriteFile(filepath.Join(w.dir, "facts.txt"), []byte(strings.Join(known, "\n")+"\n"), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	pack(w.t, w.dir, filepath.Join("testdata", strings.TrimSpace(string(version))+suffix+".tar.zst"))
 }
 
 func (w *writer) start() {
 	w.t.Helper()
-	w.process = exec.Command(w.binary, "--data-dir", filepath.Join(w.dir, "data"), "--listeners", w.addr, "--local-listeners=", "--http-addr", w.http,
-		"--raft-addr", freeAddr(w.t), "--shards=2", "--segment-bytes=65536", "--retention-check=100ms", "--fsync=os", "--log=warn")
+	first := filepath.Join(w.t.TempDir(), "first-user")
+	if err := os.WriteFile(first, []byte(oldAdmin+":"+oldAdminPassword), 0o600); err != nil {
+		w.t.Fatal(err)
+	}
+	w.process = exec.Command(w.binary, "--data-dir", filepath.Join(w.dir, "data"), "--listeners", "PLAINTEXT://"+w.addr+",SASL_PLAINTEXT://"+w.secured,
+		"--authorizer=log", "--super-users=User:ANONYMOUS;User:"+oldAdmin, "--first-user-file", first, "--local-listeners=", "--http-addr", w.http, "--raft-addr", freeAddr(w.t), "--shards=2", "--segment-bytes=65536", "--retention-check=100ms", "--fsync=os", "--log=warn")
 	w.process.Stderr = os.Stderr
 	if err := w.process.Start(); err != nil {
 		w.t.Fatal(err)
@@ -118,7 +145,9 @@ func (w *writer) topics() {
 	w.create("codecs", 5)
 	w.create("large", 2, "retention.ms", century, "max.message.bytes", "2000000")
 	w.create("trimmed", 1, "retention.bytes", "1000000000")
-	w.create("compacted", 1, "cleanup.policy", "compact")
+	w.create("compacted", 1, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01", "segment.ms", "100")
+	w.create("balances", 2, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01", "segment.ms", "100")
+	w.create("exact", 2)
 	w.create("careful", 1, "lockstep.read.consistency", "linearizable")
 	w.create("gone", 2)
 	w.create("again", 2)
@@ -172,7 +201,11 @@ func (w *writer) fill(producer *kgo.Client, round int) {
 	w.t.Helper()
 	w.produceLarge(producer, "large", round)
 	for _, topic := range []string{"trimmed", "compacted", "careful"} {
-		w.produce(producer, some(topic, 0, 20, fmt.Sprintf("round %d", round))...)
+		records := some(topic, 0, 20, fmt.Sprintf("round %d", round))
+		if topic == "compacted" {
+			records = slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Key == nil }) // they would be refused
+		}
+		w.produce(producer, records...)
 	}
 	plain := w.client(kgo.DisableIdempotentWrite(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	w.produce(plain, some("careful", 0, 3, fmt.Sprintf("round %d without a producer id", round))...)
@@ -296,7 +329,7 @@ func (w *writer) deleteTopics(cl *kgo.Client) {
 }
 
 // pack writes all that a directory holds as a tar file, compressed.
-func pack(t *testing.T, dir, to string) {
+func pack(t testing.TB, dir, to string) {
 	t.Helper()
 	f, err := os.Create(to)
 	if err != nil {

@@ -22,9 +22,8 @@ import (
 
 var givenPorts sync.Map // by number
 
-// freeAddr is an address that nobody listens on, below the ports that systems
-// give to outgoing connections: else one of those may have taken it when the
-// node opens. None is given twice.
+// freeAddr is an address that nobody listens on, below the ports that systems give to outgoing
+// connections. Else one of those may have taken it when the node opens. None is given twice.
 func freeAddr(t testing.TB) string {
 	t.Helper()
 	const lowest, count = 12_000, 19_000
@@ -204,7 +203,7 @@ func TestWebAnswersEarly(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := serveWeb(l)
+	w := serveWeb(l, slog.New(slog.DiscardHandler))
 	url := "http://" + l.Addr().String()
 	if err := get(url+"/health/live", nil); err != nil {
 		t.Errorf("live: %v", err)

@@ -15,6 +15,7 @@ import (
 
 // TestTLSBetweenNodesWithoutStop restarts one node after the other until TLS is required, while a client writes. No write fails.
 func TestTLSBetweenNodesWithoutStop(t *testing.T) {
+	t.Parallel()
 	ca := certstest.NewCA(t)
 	c := startThree(t, func(cfg *config.Config) {
 		cfg.Keystore, cfg.Truststore = []string{ca.NewFile(t, fmt.Sprint("host", cfg.NodeID))}, []string{ca.File}

@@ -13,9 +13,10 @@ import (
 // others are the rights of everybody but a file's owner.
 const others = 0o077
 
-// closeToOthers takes from other users the rights to a data directory that older versions gave them,
-// and reports whether they could read logs. A directory that also holds what is not this node's
-// keeps its own rights, and so does one that belongs to another user: the logs are closed all the same.
+// closeToOthers takes from other users the rights to a data directory that older versions gave
+// them, and reports whether they could read logs. A directory that also holds what is not this
+// node's keeps its own rights. So does one that belongs to another user. The logs are closed all
+// the same.
 func closeToOthers(dir string) (closed bool, err error) {
 	own := []string{lockFile, identityFile, vfs.ReserveFile, shardsDir, "lost+found"}
 	paths := []string{filepath.Join(dir, lockFile), filepath.Join(dir, identityFile), filepath.Join(dir, vfs.ReserveFile)}

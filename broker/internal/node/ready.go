@@ -34,14 +34,16 @@ func (n *Node) tellReady(ctx context.Context) error {
 	return nil
 }
 
-// notReady says why this node cannot serve; "" when it can: it is registered,
-// every shard has a leader, and what this replica knows is not far behind.
+// notReady says why this node cannot serve, and "" when it can. Then it is registered, every shard
+// has a leader, and what this replica knows is not far behind.
 func (n *Node) notReady() string {
 	for _, s := range n.shards {
 		st := s.Status()
 		switch {
 		case s.Failed() != nil:
 			return fmt.Sprintf("shard %d has stopped: %v", s.ID(), s.Failed())
+		case st.Damaged:
+			return fmt.Sprintf("the disk has damaged the log of shard %d, which waits until another node gives what is missing", s.ID())
 		case st.Waiting:
 			return fmt.Sprintf("shard %d is empty and waits until all other nodes have told what they have of it", s.ID())
 		case st.Rebuilding:

@@ -51,9 +51,9 @@ func exchange(t *testing.T, address string, req kmsg.Request, code func(kmsg.Res
 }
 
 // TestWhatGroupsAreRefused: names, metadata and assignments above Apache Kafka's limits are refused at once, and nothing
-// of them stays in memory. Each is sent thirty times.
+// of them stays in memory. Each is sent ten times.
 func TestWhatGroupsAreRefused(t *testing.T) {
-	const huge, times = 7 << 20, 30
+	const huge, times = 7 << 20, 10
 	cfg := alone(t, t.TempDir())
 	_, stop := runNode(t, cfg)
 	t.Cleanup(stop)

@@ -23,10 +23,10 @@ func (n *Node) noteGrowth() {
 	}
 }
 
-// retain has disk freed until ctx ends: every RetentionCheck, and whenever a log has
-// taken another file, so that a disk does not fill between two looks. Nodes whose disk
-// is full are started again and again, and live for as long as the last file has room:
-// the first look comes as soon as there are leaders.
+// retain has disk freed until ctx ends. It looks every RetentionCheck, and whenever a log has taken
+// another file, so that a disk does not fill between two looks. Nodes whose disk is full are
+// started again and again, and live for as long as the last file has room. So the first look comes
+// as soon as there are leaders.
 func (n *Node) retain(ctx context.Context) error {
 	tick := time.NewTicker(n.cfg.RetentionCheck)
 	defer tick.Stop()
@@ -82,10 +82,10 @@ const settingsTime = time.Second
 // dropsAtOnce is how many partitions of deleted topics a shard drops at the same time.
 const dropsAtOnce = 64
 
-// free has the shards that this node leads give up records that are too old or too
-// many and partitions whose topic is deleted, and every shard free the disk that is not
-// needed any more. Records are for good or for ever: where this node cannot make sure
-// that it knows the newest settings, it keeps them all, and returns false.
+// free has the shards that this node leads give up records that are too old or too many, and
+// partitions whose topic is deleted. It has every shard free the disk that is not needed any more.
+// A mistake would lose records for ever. So where this node cannot make sure that it knows the
+// newest settings, it keeps them all, and returns false.
 func (n *Node) free(ctx context.Context) bool {
 	known := true
 	for _, s := range n.shards {
@@ -117,6 +117,25 @@ func (n *Node) free(ctx context.Context) bool {
 		}
 	}
 	return known
+}
+
+const (
+	// lastingTime and lastingBytes are how long records stay, and how many, where it pays to write them again in order.
+	lastingTime  = 10 * time.Minute
+	lastingBytes = 8 << 20
+)
+
+// lasting reports whether a partition's records stay as they came for a while: they are neither compacted nor gone soon.
+func (n *Node) lasting(k partition.Key) bool {
+	topic := n.control.TopicByID(k.Topic)
+	if topic == nil {
+		return false
+	}
+	if _, compacted := api.CompactionOf(n.cfg, topic); compacted {
+		return false
+	}
+	keeps := api.RetentionOf(n.cfg, topic)
+	return (keeps.MS < 0 || keeps.MS >= lastingTime.Milliseconds()) && (keeps.Bytes < 0 || keeps.Bytes >= lastingBytes)
 }
 
 // retainPartition has a partition keep what its topic asks for.

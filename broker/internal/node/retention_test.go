@@ -15,9 +15,10 @@ import (
 	"lockstep/broker/internal/shard"
 )
 
-// TestRetentionKeepsUpWithWriters writes much more than may stay, sooner than the next
-// regular look at it, and then starts the node again with less that may stay.
+// TestRetentionKeepsUpWithWriters writes much more than may stay, sooner than the next regular look
+// at it. Then it starts the node again with less that may stay.
 func TestRetentionKeepsUpWithWriters(t *testing.T) {
+	t.Parallel()
 	const segment = 64 << 10
 	cfg := alone(t, t.TempDir())
 	cfg.Shards, cfg.SegmentBytes, cfg.RetentionBytes, cfg.RetentionCheck = 1, segment, 8*segment, time.Hour
@@ -43,9 +44,11 @@ func TestRetentionKeepsUpWithWriters(t *testing.T) {
 	c.until("a node that starts looks first", func() bool { return stored() <= 3*segment })
 }
 
-// TestRetentionByTheNewestSettings cuts a partition's leader off from the leader of shard 0 alone, through whom the topic is
-// then told to keep everything: what is written from then on must stay, although the leader does not hear of it.
+// TestRetentionByTheNewestSettings cuts a partition's leader off from the leader of shard 0 alone.
+// Through that one the topic is then told to keep everything. What is written from then on must
+// stay, although the partition's leader does not hear of it.
 func TestRetentionByTheNewestSettings(t *testing.T) {
+	t.Parallel()
 	const segment = 64 << 10
 	var gates []*gate // between nodes 1 and 2
 	c := startThree(t, func(cfg *config.Config) {
@@ -126,6 +129,7 @@ func TestRetentionByTheNewestSettings(t *testing.T) {
 
 // TestQuietTopic: a topic with a few records does not keep what a busy one has written since, and loses nothing.
 func TestQuietTopic(t *testing.T) {
+	t.Parallel()
 	const segment = 64 << 10
 	cfg := alone(t, t.TempDir())
 	cfg.Shards, cfg.SegmentBytes, cfg.RetentionCheck = 1, segment, 100*time.Millisecond
@@ -165,5 +169,42 @@ func TestQuietTopic(t *testing.T) {
 		}
 		c.stop(0)
 		c.start(0)
+	}
+}
+
+// TestLasting: records that are compacted or gone soon are not worth being written again in order.
+func TestLasting(t *testing.T) {
+	c := &three{t: t, logs: silent, cfgs: [3]*config.Config{alone(t, t.TempDir())}}
+	defer func() { c.stop(0) }()
+	c.start(0)
+	client := c.client()
+	for name, test := range map[string]struct {
+		configs map[string]string
+		want    bool
+	}{
+		"plain":     {nil, true},
+		"days":      {map[string]string{"retention.ms": "86400000"}, true},
+		"minute":    {map[string]string{"retention.ms": "60000"}, false},
+		"little":    {map[string]string{"retention.bytes": "1000000"}, false},
+		"compacted": {map[string]string{"cleanup.policy": "compact"}, false},
+		"both":      {map[string]string{"cleanup.policy": "compact,delete"}, false},
+	} {
+		topic := kmsg.NewCreateTopicsRequestTopic()
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
+		for key, value := range test.configs {
+			topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
+		}
+		create := kmsg.NewPtrCreateTopicsRequest()
+		create.Topics = append(create.Topics, topic)
+		resp, err := create.RequestWith(t.Context(), client)
+		if err != nil || resp.Topics[0].ErrorCode != 0 {
+			t.Fatalf("%+v, %v", resp, err)
+		}
+		if got := c.nodes[0].lasting(partition.Key{Topic: resp.Topics[0].TopicID}); got != test.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+	if c.nodes[0].lasting(partition.Key{Topic: partition.TopicID{1}}) {
+		t.Error("a topic that does not exist")
 	}
 }

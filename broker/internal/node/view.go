@@ -45,7 +45,7 @@ type shardView struct {
 	Shard         uint32         `json:"shard"`
 	Role          string         `json:"role"`
 	Ready         bool           `json:"ready"`
-	Rebuilding    bool           `json:"rebuilding,omitempty"` // emptied: gets what the others have, and does not vote yet
+	Rebuilding    bool           `json:"rebuilding,omitempty"` // emptied: gets what the others have
 	Replicas      []int32        `json:"replicas"`             // the first is preferred: it leads when all is well
 	Leader        int32          `json:"leader"`
 	Epoch         int32          `json:"epoch"`
@@ -116,10 +116,9 @@ func secondsSince(t time.Time) float64 {
 	return time.Since(t).Seconds()
 }
 
-// ownLag is what this replica knows of its own lag: a leader has none; a
-// follower that has applied all its leader has told it of has none that it
-// knows of, and else knows since when, but not how much. One that has not heard
-// its leader for a lease may lack whatever was committed since.
+// ownLag is what this replica knows of its own lag. A leader has none, and neither has a follower
+// that has applied all its leader has told it of. Any other knows since when, but not how much. One
+// that has not heard its leader for a lease may lack whatever was committed since.
 func ownLag(st shard.Status, lease time.Duration, now time.Time) lagView {
 	since := st.LagSince
 	if cutOff := now.Sub(st.LastContact) > lease && !st.LastContact.IsZero(); cutOff && (since.IsZero() || st.LastContact.Before(since)) {
@@ -135,8 +134,8 @@ func ownLag(st shard.Status, lease time.Duration, now time.Time) lagView {
 	return v
 }
 
-// lagOf is how far a follower of this leader is behind in one partition: -1 records where
-// it has not told this leader yet what it has.
+// lagOf is how far a follower of this leader is behind in one partition. It has -1 records where
+// the follower has not told this leader yet what it has.
 func lagOf(s *shard.Shard, f shard.Progress, k partition.Key) lagView {
 	if f.Match == 0 && !f.LagSince.IsZero() {
 		return lagView{-1, -1, secondsSince(f.LagSince)}
@@ -160,7 +159,7 @@ func (n *Node) viewShard(s *shard.Shard, st shard.Status, followers []shard.Prog
 	disk := s.Storage()
 	v := shardView{
 		FirstIndex: disk.FirstIndex, SnapshotIndex: disk.SnapshotIndex, Segments: disk.Segments, LogBytes: disk.LogBytes, DiskBytes: disk.DiskBytes,
-		Shard: s.ID(), Role: st.Role.String(), Ready: st.Ready, Rebuilding: st.Waiting || st.Rebuilding, Replicas: s.Replicas(), Leader: st.Leader, Epoch: st.Epoch,
+		Shard: s.ID(), Role: st.Role.String(), Ready: st.Ready, Rebuilding: st.Incomplete(), Replicas: s.Replicas(), Leader: st.Leader, Epoch: st.Epoch,
 		CommitIndex: st.Commit, AppliedIndex: st.Applied, LastIndex: st.Last, LastContactMS: millisSince(st.LastContact),
 		LagEntries: st.LagEntries, LagSeconds: ownLag(st, n.cfg.Lease, time.Now()).Seconds,
 	}

@@ -1,17 +1,22 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	stdlog "log"
+	"log/slog"
 	"net"
 	"net/http"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
 
-// web is the node's HTTP server. It answers as soon as the address is taken: reading a
-// large log takes seconds, in which whoever asks whether the process lives must be told
-// so, or it is killed and begins again.
+// web is the node's HTTP server. It answers as soon as the address is taken. Reading a large log
+// takes seconds. Whoever asks meanwhile whether the process lives must be told so, or it is killed
+// and begins again.
 type web struct {
 	server  http.Server
 	handler atomic.Pointer[http.Handler]
@@ -19,10 +24,10 @@ type web struct {
 	err     error
 }
 
-func serveWeb(l net.Listener) *web {
+func serveWeb(l net.Listener, log *slog.Logger) *web {
 	w := &web{ended: make(chan struct{})}
 	w.answer(recovering())
-	w.server = http.Server{ReadHeaderTimeout: 5 * time.Second,
+	w.server = http.Server{ReadHeaderTimeout: 5 * time.Second, ErrorLog: stdlog.New(&complaints{log: log}, "", 0),
 		Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { (*w.handler.Load()).ServeHTTP(rw, r) })}
 	go func() {
 		w.err = w.server.Serve(l)
@@ -54,3 +59,27 @@ func recovering() http.Handler {
 }
 
 func live(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }
+
+// complaints takes what net/http has to say of clients, mostly that their TLS handshake has failed.
+// They try again and again, so one of their errors in complainAgain is a warning.
+type complaints struct {
+	log *slog.Logger
+
+	mu     sync.Mutex // guards the following
+	warned time.Time
+}
+
+const complainAgain = 10 * time.Second
+
+// Write takes one line.
+func (c *complaints) Write(line []byte) (int, error) {
+	text, level := strings.TrimSpace(string(line)), slog.LevelDebug
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// Who only looks whether the port is open leaves an EOF.
+	if now := time.Now(); now.Sub(c.warned) >= complainAgain && !strings.HasSuffix(text, ": EOF") {
+		c.warned, level = now, slog.LevelWarn
+	}
+	c.log.Log(context.Background(), level, "a client of --http-addr was not served", "err", text)
+	return len(line), nil
+}

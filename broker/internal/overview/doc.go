@@ -8,6 +8,6 @@
 // merge.go puts the parts together. problems.go judges what an operator should be told first.
 // page.go serves the page, whose files are in page/.
 //
-// What must always hold: a number that nobody knows is -1, never 0; and the size of an answer is
-// bounded by the question's limit, not by the size of the cluster.
+// What must always hold: a number that nobody knows is -1, never 0. The question's limit bounds the
+// size of an answer, whatever the size of the cluster.
 package overview

@@ -9,8 +9,8 @@ import (
 //go:embed page
 var files embed.FS
 
-// policy lets the page load its own files and ask its own node, and nothing else: what a topic or
-// a client is called can do nothing there.
+// policy lets the page load its own files and ask its own node, and nothing else. So what a topic
+// or a client is called can do nothing there.
 const policy = "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // Page serves the operator's page at / and its files beside it.

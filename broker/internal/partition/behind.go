@@ -1,8 +1,8 @@
 package partition
 
-// EndAt is the offset after the newest record at or below a Raft index: what
-// a replica that has acknowledged that index holds of this partition. It may
-// be less than that when such records lie higher in the log by now, or the index of a segment cannot be read.
+// EndAt is the offset after the newest record at or below a Raft index. A replica that has
+// acknowledged that index holds this partition up to there. It may be less than that when such
+// records lie higher in the log by now, or the index of a segment cannot be read.
 func (p *Partition) EndAt(index uint64) int64 {
 	p.mu.RLock()
 	older, runs, end, hw, newest := p.older, p.runs, p.end, p.hw.Load(), p.newest
@@ -45,9 +45,9 @@ func endAt(runs []run, index uint64, end int64) (at int64, ok bool) {
 	return end, false
 }
 
-// Above is how much of this partition lies above a Raft index: what a replica
-// that has acknowledged that index lacks of what this one has applied. Bytes of
-// a segment whose index cannot be read are left out.
+// Above is how much of this partition lies above a Raft index. A replica that has acknowledged that
+// index lacks it, of what this one has applied. Bytes of a segment whose index cannot be read are
+// left out.
 func (p *Partition) Above(index uint64) (records, bytes int64) {
 	end := p.EndAt(index)
 	if records = max(p.HighWatermark()-end, 0); records == 0 {
@@ -56,8 +56,8 @@ func (p *Partition) Above(index uint64) (records, bytes int64) {
 	return records, p.bytesFrom(end)
 }
 
-// Size is how many bytes of record batches this replica has that can be read; a segment's
-// whole share counts where the log start lies in it.
+// Size is how many bytes of record batches this replica has that can be read. A segment's whole
+// share counts where the log start lies in it.
 func (p *Partition) Size() (bytes int64) {
 	start := p.logStart.Load()
 	p.mu.RLock()

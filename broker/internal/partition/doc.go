@@ -1,13 +1,11 @@
-// Package partition is one replica's view of the partitions of a shard: which
-// bytes of the shard's log belong to which offsets, how far each partition is
-// committed, and what is known of its leader epochs and producers.
+// Package partition is one replica's view of the partitions of a shard. It knows which bytes of the
+// shard's log belong to which offsets, and how far each partition is committed. It also knows their
+// leader epochs and producers.
 //
-// A shard's log holds blobs of many batches of many partitions. A run is the
-// contiguous part of one entry that belongs to one partition: whole batches,
-// just as clients will fetch them. Set applies committed entries run by run
-// and gives out a Partition for each key; start reading at Set.Apply, then
-// Partition.Read, and records.go for reads that leave in the log what need not
-// be looked at.
+// A shard's log holds blobs of many batches of many partitions. A run is the contiguous part of one
+// entry that belongs to one partition: whole batches, just as clients will fetch them. Set applies
+// committed entries run by run and gives out a Partition for each key. Start reading at Set.Apply,
+// then Partition.Read. records.go has reads that leave in the log what need not be looked at.
 //
 // # What must always hold
 //
@@ -31,14 +29,14 @@
 //     each offset the latest such entry counts. Every offset from the log start to the high watermark
 //     belongs to a run, whether it still has a record or not. A reader who finds nothing looks again.
 //   - Everything that decides is in the log: even the clock by which producers
-//     expire is the leader's, as it stamped the blob.
+//     are forgotten is the leader's (forget.go).
 //
 // # Index
 //
-// A partition finds an offset by binary search over its stretches, and then over a stretch's runs: base offset,
-// Raft index, position and length in the entry's payload. The runs of sealed
-// segments are written beside the segment (a sidecar) and dropped from memory;
-// what stays is a reference for each stretch, until the log start
-// passes it. If the disk does not take a sidecar, it stays in memory until it does. See index.go for the format.
-// Offsets and Raft indexes are never compared with each other.
+// A partition finds an offset by binary search over its stretches, and then over a stretch's runs.
+// Of a run it knows base offset, Raft index, position and length in the entry's payload. The runs
+// of a sealed segment are written beside it (a sidecar) and dropped from memory. A reference for
+// each stretch stays until the log start passes it. If the disk does not take a sidecar, it stays
+// in memory until it does. See index.go for the format. Offsets and Raft indexes are never compared
+// with each other.
 package partition

@@ -2,7 +2,6 @@ package partition
 
 import (
 	"fmt"
-	"math"
 )
 
 // Extent is a run without its batches.
@@ -12,12 +11,18 @@ type Extent struct {
 	MaxTimestamp int64 // at least the largest of its batches; -1: none has one
 	Index        uint64
 
-	run run
+	run   run
+	moved bool // a replacement brought it
 }
 
 // Extents calls fn with the runs that have readable offsets at or above from, in order, until fn returns false. It reads
 // no records.
 func (p *Partition) Extents(from int64, fn func(Extent) bool) error {
+	return p.extents(from, p.log.runsOf, fn) // not through the cache, which is the readers'
+}
+
+// extents is Extents with runs that runsOf returns.
+func (p *Partition) extents(from int64, runsOf func(stretch) ([]run, error), fn func(Extent) bool) error {
 	from = max(from, p.logStart.Load())
 	p.mu.RLock()
 	older, runs, end := p.older, p.runs, p.end
@@ -25,9 +30,9 @@ func (p *Partition) Extents(from int64, fn func(Extent) bool) error {
 	if p.restoring.Load() {
 		return p.errRestoring()
 	}
-	each := func(runs []run, end int64) bool {
+	each := func(runs []run, end int64, moved bool) bool {
 		for _, r := range ended(runs, end) {
-			if r.next > from && !fn(Extent{From: r.base, To: r.next, Bytes: int64(r.size), MaxTimestamp: r.maxTS, Index: r.index, run: r.run}) {
+			if r.next > from && !fn(Extent{From: r.base, To: r.next, Bytes: int64(r.size), MaxTimestamp: r.maxTS, Index: r.index, run: r.run, moved: moved}) {
 				return false
 			}
 		}
@@ -37,15 +42,15 @@ func (p *Partition) Extents(from int64, fn func(Extent) bool) error {
 		if st.end <= from {
 			continue
 		}
-		runs, err := p.log.runsOf(st) // not through the cache, which is the readers'
+		runs, err := runsOf(st)
 		if err != nil {
 			return fmt.Errorf("look for offset %d of %s: %w", from, p.key, err)
 		}
-		if !each(runs, st.end) {
+		if !each(runs, st.end, st.moved) {
 			return nil
 		}
 	}
-	each(runs, end)
+	each(runs, end, false)
 	return nil
 }
 
@@ -79,7 +84,7 @@ func (m *RunReader) read(p *Partition, offset int64) (x Extent, batches []byte, 
 	if cap(m.buf) < int(r.size) {
 		m.buf = make([]byte, 0, 2*r.size)
 	}
-	batches, err = p.readRun(m.buf[:0], r, runTo{r, next}.clipper(r.base, next, math.MaxInt, false))
+	batches, err = p.wholeRun(m.buf[:0], r, next)
 	return Extent{From: r.base, To: next, Bytes: int64(r.size), MaxTimestamp: r.maxTS, Index: r.index, run: r}, batches, err
 }
 
@@ -89,8 +94,9 @@ func (p *Partition) Arrived(x Extent) (int64, error) { return p.arrival(x.run) }
 // SizeFrom is how many bytes of batches lie in runs that have offsets from one on.
 func (p *Partition) SizeFrom(offset int64) int64 { return p.bytesFrom(offset) }
 
-// Age returns when the newest record of an extent was written, in milliseconds since 1970: by its timestamp, or by its arrival
-// if that is earlier or there is no timestamp. It reads the arrival only if the timestamp is above enough.
+// Age returns when the newest record of an extent was written, in milliseconds since 1970. It goes
+// by the record's timestamp, or by its arrival if that is earlier or there is no timestamp. It
+// reads the arrival only if the timestamp is above enough.
 func (p *Partition) Age(x Extent, enough int64) (int64, error) {
 	if x.MaxTimestamp >= 0 && x.MaxTimestamp <= enough {
 		return x.MaxTimestamp, nil

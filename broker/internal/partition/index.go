@@ -23,9 +23,9 @@ import (
 //	           first i64 | end i64 | max timestamp i64 | index u64 | bytes u64
 //	run:       base i64 | index u64 | max timestamp i64 | pos u32 | size u32
 //
-// Integers are big-endian; position is that of the reference's first run in
-// the file, index the lowest entry of its runs, bytes what the batches of all its runs take.
-// A partition has a reference for each of its stretches, in the order of their offsets.
+// Integers are big-endian. position is that of the reference's first run in the file, and index the
+// lowest entry of its runs. bytes is what the batches of all its runs take. A partition has a
+// reference for each of its stretches, in the order of their offsets.
 //
 // Format 3 is that of segments with runs that took the place of earlier ones. There, the highest bit of a
 // reference's runs says that they are such, and the next one that some are cut. The highest bit of a run's
@@ -56,6 +56,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // stay in memory until it does.
 type indexes struct {
 	Log
+	suspect   func(index uint64) // nil, or see OnSuspect
 	mu        sync.RWMutex
 	unwritten []unwritten // oldest first
 }
@@ -311,6 +312,7 @@ type stretchCache struct {
 	mu   sync.Mutex
 	of   stretch
 	runs []run
+	all  []run // in the index, also those that do not count any more
 }
 
 func (c *stretchCache) load(log *indexes, st stretch) ([]run, error) {
@@ -322,12 +324,15 @@ func (c *stretchCache) load(log *indexes, st stretch) ([]run, error) {
 	if c.of == st {
 		return c.runs, nil
 	}
-	runs, err := log.runsOf(st)
-	if err != nil {
-		return nil, fmt.Errorf("index of segment %d: %w", st.segment, err)
+	if c.of.segment != st.segment || c.of.position != st.position || c.of.count != st.count {
+		all, err := log.read(st)
+		if err != nil {
+			return nil, fmt.Errorf("index of segment %d: %w", st.segment, err)
+		}
+		c.all = all
 	}
-	c.of, c.runs = st, runs
-	return runs, nil
+	c.of, c.runs = st, st.counting(c.all)
+	return c.runs, nil
 }
 
 // read reads a stretch's runs from its segment's index.
@@ -360,7 +365,7 @@ func (c *stretchCache) forget(below int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.of.end <= below {
-		c.of, c.runs = stretch{}, nil
+		c.of, c.runs, c.all = stretch{}, nil, nil
 	}
 }
 

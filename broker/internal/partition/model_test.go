@@ -14,23 +14,28 @@ import (
 	"lockstep/broker/internal/recordbatch"
 )
 
-// TestModel has three replicas apply one log, each at its own pace, and does to them what shards do, in random order:
-// snapshots, segments that go, indexes that cannot be written, restarts, and states of other replicas that are restored.
-// The log has records, refused blobs, other commands, replacements with and without holes, log starts that move, and
-// deletions. After each step every partition has to hold what a model of it says at the replica's index.
+// TestModel has three replicas apply one log, each at its own pace. It does to them what shards do,
+// in random order. There are snapshots, segments that go, indexes that cannot be written, and
+// restarts. States of other replicas are restored. The log has records, refused blobs, other
+// commands, replacements with and without holes, log starts that move, and deletions. After each
+// step every partition has to hold what a model of it says at the replica's index.
 func TestModel(t *testing.T) {
-	replaced, restored := 0, 0
-	for seed := range uint64(60) {
+	seeds := uint64(60)
+	if testing.Short() {
+		seeds = 10 // one goroutine does it all: the race detector has nothing to find in more
+	}
+	replaced, gathered, restored := 0, 0, 0
+	for seed := range seeds {
 		if !t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newModel(t, seed)
 			m.play(250)
-			replaced, restored = replaced+m.replacements, restored+m.restored
+			replaced, gathered, restored = replaced+m.replacements, gathered+m.gathered, restored+m.restored
 		}) {
 			return
 		}
 	}
-	if replaced < 200 || restored < 30 {
-		t.Errorf("%d replacements, %d states of others: the test does not test", replaced, restored)
+	if !testing.Short() && (replaced < 200 || gathered < 100 || restored < 30) {
+		t.Errorf("%d replacements, %d rows gathered, %d states of others: the test does not test", replaced, gathered, restored)
 	}
 }
 
@@ -51,7 +56,7 @@ type model struct {
 	stamped  [modelParts]int64      // next offsets, as the leader gives them out
 	replaced uint64                 // the newest entry that replaces others
 	// Counted to see that the test tests.
-	replacements, restored int
+	replacements, gathered, restored int
 }
 
 // modelReplica has applied a part of the log.
@@ -181,6 +186,9 @@ func (m *model) replace() {
 		}
 	} else {
 		blob = AppendReplacingHeader(nil, modelTerm, 1)
+		if m.rand.IntN(2) == 0 {
+			blob = m.gather(blob, leader.set)
+		}
 		for range 1 + m.rand.IntN(3) {
 			r, ok := m.replacement(leader.set, modelKey(m.rand.IntN(modelParts)))
 			if !ok || overlaps(blob, r) {
@@ -194,6 +202,34 @@ func (m *model) replace() {
 	}
 	m.commit(blob)
 	m.replaced = uint64(len(m.log))
+}
+
+// gather adds rows of small runs, each as one.
+func (m *model) gather(blob []byte, s *Set) []byte {
+	parts, rows := s.All(), map[*Partition]*Replacement{}
+	slices.SortFunc(parts, func(a, b *Partition) int { return compareKeys(a.key, b.key) })
+	err := s.Gatherer(Entries{m.rand.Uint64N(uint64(len(m.log))), uint64(len(m.log)) - m.rand.Uint64N(10)}).Read(parts, 200+m.rand.Int64N(2000), func(p *Partition, r Stored) {
+		if rows[p] == nil {
+			rows[p] = &Replacement{Key: p.key, From: r.From, To: r.From}
+		}
+		if rows[p].To != r.From {
+			m.t.Fatalf("%s: offset %d follows %d", p.key, r.From, rows[p].To-1)
+		}
+		rows[p].To, rows[p].Arrived, rows[p].Batches = r.To, r.Arrived, append(rows[p].Batches, r.Batches...)
+	})
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	for _, p := range parts {
+		if r := rows[p]; r != nil {
+			if err := s.CheckReplacement(*r); err != nil {
+				m.t.Fatal(err)
+			}
+			blob, m.gathered = AppendReplacement(blob, *r), m.gathered+1
+			p.Gathered(r.To)
+		}
+	}
+	return blob
 }
 
 // overlaps reports whether a blob has the partition already: a leader that has chosen once does not choose again.
@@ -275,7 +311,7 @@ func (r *modelReplica) snapshot() {
 	}
 }
 
-// restart makes a replica's set anew: from the newest snapshot, the indexes that there are, and the entries after it.
+// restart makes a replica's set again: from the newest snapshot, the indexes that there are, and the entries after it.
 func (m *model) restart(r *modelReplica) {
 	again := NewSet(r)
 	if r.state != nil {

@@ -32,10 +32,12 @@ type epochStart struct {
 // Partition is one replica's view of one partition. All methods may be called
 // concurrently and none takes a lock of Raft's.
 type Partition struct {
-	key Key
-	log *indexes
+	key  Key
+	log  *indexes
+	ages *ages // the set's
 
 	hw       atomic.Int64 // offset after the newest applied record
+	looked   atomic.Int64 // the high watermark up to which there was nothing to gather; see gather.go
 	stable   atomic.Int64 // see LastStable
 	logStart atomic.Int64
 	// restoring is set while the state is of a snapshot and the index is not
@@ -44,6 +46,7 @@ type Partition struct {
 	gone      atomic.Bool             // the topic is deleted: nothing is found here any more
 	arrived   atomic.Pointer[arrived] // see arrival
 	moved     atomic.Int64            // how often records were replaced: see replace.go
+	gathered  atomic.Int64            // below this offset nothing is to be gathered: see gather.go
 
 	mu        sync.RWMutex // guards what follows; written only by Set's one applying goroutine
 	older     []stretch    // by offset, all before runs; shared: changed only at its end
@@ -60,6 +63,7 @@ type Partition struct {
 	transactions transactions
 
 	cache stretchCache
+	again again
 
 	watch struct {
 		sync.Mutex
@@ -67,8 +71,8 @@ type Partition struct {
 	}
 }
 
-func newPartition(k Key, log *indexes) *Partition {
-	return &Partition{key: k, log: log, producers: Producers{}}
+func newPartition(k Key, log *indexes, ages *ages) *Partition {
+	return &Partition{key: k, log: log, ages: ages, producers: Producers{}}
 }
 
 // Key returns the partition's name.
@@ -81,13 +85,12 @@ func (p *Partition) HighWatermark() int64 { return p.hw.Load() }
 // LogStart is the oldest offset that may be read.
 func (p *Partition) LogStart() int64 { return p.logStart.Load() }
 
-// Read returns whole committed batches, as they will be sent, from the one
-// that contains offset on, at most maxBytes of them; if atLeastOne, the first
-// is returned even when it alone is larger. offset must be in [LogStart,
-// HighWatermark]; at HighWatermark the answer is empty. Outside it the error
-// is kerr.OffsetOutOfRange, and while a snapshot is being installed it is
-// kerr.NotLeaderForPartition, which has clients try again. The bytes are
-// shared: never write to them.
+// Read returns whole committed batches, as they will be sent, from the one that contains offset on,
+// at most maxBytes of them. If atLeastOne, the first is returned even when it alone is larger.
+// offset must be in [LogStart, HighWatermark]; at HighWatermark the answer is empty. Outside it the
+// error is kerr.OffsetOutOfRange, and while a snapshot is being installed it is
+// kerr.NotLeaderForPartition, which has clients try again. The bytes are shared: never write to
+// them.
 func (p *Partition) Read(offset int64, maxBytes int, atLeastOne bool) ([]byte, error) {
 	return p.readBelow(p.hw.Load(), offset, maxBytes, atLeastOne)
 }
@@ -160,12 +163,13 @@ func (p *Partition) readRuns(runs []runTo, offset, bound int64, maxBytes int, at
 		if c.full {
 			return out, true, nil
 		}
+		offset = r.next // the next run may begin below, if it took the place of this one meanwhile
 	}
 	return out, false, nil
 }
 
-// runsFrom are the runs that a read of maxBytes from offset up to bound takes: the
-// last one in part, unless the others are most of it.
+// runsFrom are the runs that a read of maxBytes from offset up to bound takes. It takes the last
+// one in part, unless the others are most of it.
 func (p *Partition) runsFrom(offset, bound int64, maxBytes int) (runs []runTo, err error) {
 	for total := 0; offset < bound && (total < maxBytes || len(runs) == 0); {
 		r, next, ok, err := p.runAt(offset)
@@ -243,8 +247,8 @@ func (r runTo) clipper(offset, bound int64, limit int, atLeastOne bool) *clipper
 	return &clipper{offset: max(offset, r.base), until: min(r.next, bound), limit: limit, atLeastOne: atLeastOne}
 }
 
-// clipper takes from a run's batches those that reach beyond offset and begin before until, as many as fit
-// into limit bytes; if atLeastOne, the first whether it fits or not.
+// clipper takes from a run's batches those that reach beyond offset and begin before until, as many
+// as fit into limit bytes. If atLeastOne, it takes the first whether it fits or not.
 type clipper struct {
 	offset     int64
 	until      int64
@@ -284,8 +288,8 @@ func (c *clipper) takeAll(data []byte) error {
 	return nil
 }
 
-// runAt returns the run that holds offset, or the first above it (after the log start has moved into
-// a run's middle, offsets below are refused earlier), and the offset after it.
+// runAt returns the run that holds offset, or the first above it, and the offset after it. Once the
+// log start has moved into a run's middle, offsets below are refused earlier.
 func (p *Partition) runAt(offset int64) (r run, next int64, ok bool, err error) {
 	runs, next, err := p.runsAt(offset)
 	if err != nil || len(runs) == 0 {
@@ -341,6 +345,15 @@ func (p *Partition) EpochEnd(epoch int32) (int32, int64) {
 		return p.epochs[i-1].epoch, p.hw.Load()
 	}
 	return p.epochs[i-1].epoch, p.epochs[i].start
+}
+
+// Producer has t hold a copy of what the partition has applied of a producer, if anything.
+func (p *Partition) Producer(id int64, t Producers) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if known := p.producers[id]; known != nil {
+		t[id] = known.copy()
+	}
 }
 
 // Producers returns a copy of the applied producer state.

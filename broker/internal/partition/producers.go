@@ -9,13 +9,9 @@ import (
 	"lockstep/broker/internal/recordbatch"
 )
 
-// remembered is how many of a producer's newest batches can be recognised
-// when they come again: the most that a client may have in flight (KIP-98).
+// remembered is how many of a producer's newest batches can be recognised when they come again. A
+// client may have no more in flight (KIP-98).
 const remembered = 5
-
-// ProducerExpiry is how long (milliseconds of the leaders' clocks) a silent
-// producer is remembered.
-const ProducerExpiry = 24 * 60 * 60 * 1000
 
 // sequence is one remembered batch.
 type sequence struct {
@@ -23,16 +19,51 @@ type sequence struct {
 	base        int64
 }
 
-// producer is what is known of one idempotent producer in one partition.
+// producer is what is known of one idempotent producer in one partition. There may be very many, and most have written
+// one batch: such a one takes 70 bytes with its place in the map.
 type producer struct {
-	epoch int16
-	clock int64 // leader's clock at its newest batch
-	n     int   // how many of seqs are set, newest last
-	seqs  [remembered]sequence
+	clock  int64 // leader's clock at its newest batch
+	newest sequence
+	older  *[remembered - 1]sequence // the batches before newest, oldest first; nil until there is one
 	// from is the first sequence number from which on all are known to be written. State of
 	// format 2 does not have it: there it is that of the oldest batch that is remembered.
-	from int32
-	open bool // it has a transaction here, which has yet to end
+	from  int32
+	epoch int16
+	n     int8 // batches that are remembered
+	open  bool // it has a transaction here, which has yet to end
+}
+
+// batch returns a remembered batch; 0 is the oldest.
+func (p *producer) batch(i int8) sequence {
+	if i == p.n-1 {
+		return p.newest
+	}
+	return p.older[i]
+}
+
+// remember adds the newest batch, and forgets the oldest where there are too many.
+func (p *producer) remember(s sequence) {
+	if p.n == remembered {
+		copy(p.older[:], p.older[1:])
+		p.n--
+	}
+	if p.n > 0 {
+		if p.older == nil {
+			p.older = new([remembered - 1]sequence)
+		}
+		p.older[p.n-1] = p.newest
+	}
+	p.newest = s
+	p.n++
+}
+
+func (p *producer) copy() *producer {
+	c := *p
+	if p.older != nil {
+		older := *p.older
+		c.older = &older
+	}
+	return &c
 }
 
 // Producers are the idempotent producers of one partition, by id. A leader
@@ -83,8 +114,8 @@ func (t Producers) Check(b recordbatch.Batch, earlier Earlier) Verdict {
 		}
 		return Verdict{Err: gap(first, earlier)}
 	}
-	for _, s := range p.seqs[:p.n] {
-		if s.first == first && s.last == last {
+	for i := range p.n {
+		if s := p.batch(i); s.first == first && s.last == last {
 			return Verdict{Duplicate: true, Base: s.base}
 		}
 	}
@@ -94,13 +125,13 @@ func (t Producers) Check(b recordbatch.Batch, earlier Earlier) Verdict {
 		}
 		return Verdict{Err: gap(first, earlier)}
 	}
-	next := nextSequence(p.seqs[p.n-1].last)
+	next := nextSequence(p.newest.last)
 	switch {
 	case first == next:
 		return Verdict{}
 	case SequenceBefore(next, first):
 		return Verdict{Err: gap(first, earlier)}
-	case SequenceBefore(last, p.seqs[0].first) && !SequenceBefore(first, p.from):
+	case SequenceBefore(last, p.batch(0).first) && !SequenceBefore(first, p.from):
 		return Verdict{Err: kerr.DuplicateSequenceNumber}
 	}
 	return Verdict{Err: kerr.OutOfOrderSequenceNumber}
@@ -138,18 +169,13 @@ func (t Producers) Add(b recordbatch.Batch, clock int64) {
 	if p == nil || p.epoch != b.ProducerEpoch() {
 		p = &producer{epoch: b.ProducerEpoch(), from: b.BaseSequence()}
 		t[b.ProducerID()] = p
-	} else if p.n == 0 || b.BaseSequence() != nextSequence(p.seqs[p.n-1].last) {
+	} else if p.n == 0 || b.BaseSequence() != nextSequence(p.newest.last) {
 		p.from = b.BaseSequence()
 	}
 	p.open = b.IsTransactional()
-	if p.n == remembered {
-		copy(p.seqs[:], p.seqs[1:])
-		p.n--
-	}
-	p.seqs[p.n] = sequence{first: b.BaseSequence(), last: lastSequence(b), base: b.BaseOffset()}
-	p.n++
+	p.remember(sequence{first: b.BaseSequence(), last: lastSequence(b), base: b.BaseOffset()})
 	if p.clock = clock; !SequenceBefore(p.from, nextSequence(lastSequence(b))) { // so long ago that numbers have wrapped
-		p.from = p.seqs[0].first
+		p.from = p.batch(0).first
 	}
 }
 
@@ -181,23 +207,30 @@ func (t Producers) Ends(id int64, epoch int16) bool {
 	return p != nil && p.open && p.epoch <= epoch
 }
 
-// Expire forgets producers that are silent for too long at the given clock, and have no transaction here.
-func (t Producers) Expire(clock int64) {
-	for id, p := range t {
-		if p.clock < clock-ProducerExpiry && !p.open {
-			delete(t, id)
-		}
-	}
-}
-
 // Copy returns an independent copy.
 func (t Producers) Copy() Producers {
 	c := make(Producers, len(t))
 	for id, p := range t {
-		q := *p
-		c[id] = &q
+		c[id] = p.copy()
 	}
 	return c
+}
+
+// wrote returns the leader's clock when a producer last wrote, or never.
+func (t Producers) wrote(id int64) int64 {
+	if p := t[id]; p != nil {
+		return p.clock
+	}
+	return never
+}
+
+// Take has t hold what from knows of a producer, and reports whether it knows it.
+func (t Producers) Take(from Producers, id int64) bool {
+	p := from[id]
+	if p != nil {
+		t[id] = p
+	}
+	return p != nil
 }
 
 // lastSequence is the number of the batch's last record: numbers wrap from

@@ -92,6 +92,22 @@ func TestReadInMemory(t *testing.T) {
 	}
 }
 
+// TestReadRunsThatWereJoined: while a read looks for its runs, the second may be joined to the first. No batch comes twice.
+func TestReadRunsThatWereJoined(t *testing.T) {
+	d := openLog(t)
+	b := batches(batch(0, 2, 0), batch(2, 2, 0), batch(4, 6, 0))
+	d.apply(1, part{keyA, b})
+	p := d.set.GetOrCreate(keyA)
+	joined, next, ok, err := p.runAt(0)
+	if err != nil || !ok || next != 10 {
+		t.Fatalf("%d %v %v", next, ok, err)
+	}
+	got, _, err := p.readRuns([]runTo{{joined, 4}, {joined, next}}, 0, next, 1<<20, true)
+	if err != nil || !bytes.Equal(got, join(b...)) {
+		t.Errorf("got %d bytes, %v; want %d", len(got), err, len(join(b...)))
+	}
+}
+
 func TestReadSealedSegments(t *testing.T) {
 	d := openLog(t)
 	d.fill(60)
@@ -168,8 +184,8 @@ func TestOffsetForTimestamp(t *testing.T) {
 	}
 }
 
-// TestMaxTimestampIsReadable: the largest timestamp of all may be of what is deleted
-// already: in a sealed segment, in a newer run, and in a batch beside one that stays.
+// TestMaxTimestampIsReadable: the largest timestamp of all may be of what is deleted already. That
+// may lie in a sealed segment, in a newer run, and in a batch beside one that stays.
 func TestMaxTimestampIsReadable(t *testing.T) {
 	for _, filled := range []int{0, 60} { // nothing, and whole segments, before it
 		d := openLog(t)

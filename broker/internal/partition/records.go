@@ -43,11 +43,15 @@ type Opened struct {
 	held *shardlog.Held // the segment that they lie in
 }
 
-// Open finds a part that is in the log. The error is raft.ErrLogNotFound if retention has taken it.
+// Open finds a part that is in the log, and has the disk begin to read what is large in it. The error is
+// raft.ErrLogNotFound if retention has taken the part.
 func (p *Part) Open() (*Opened, error) {
 	held, err := p.log.Hold(p.runs[0].index)
 	if err != nil {
 		return nil, err
+	}
+	for _, r := range p.runs {
+		held.Expect(r.index, int(r.pos), int(r.size))
 	}
 	return &Opened{runs: p.runs, held: held}, nil
 }
@@ -88,6 +92,9 @@ func (p *Partition) findBelow(bound, offset int64, maxBytes int, atLeastOne bool
 	if err != nil && p.moved.Load() != moved { // they lie elsewhere by now
 		records.Release()
 		return p.findBelow(bound, offset, maxBytes, atLeastOne)
+	}
+	if err != nil || len(records.Parts) > 0 && records.Parts[0].Data == nil {
+		p.noteStored(offset)
 	}
 	if err != nil {
 		return Records{}, p.overtaken(offset, hw, err)

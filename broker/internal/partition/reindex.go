@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"lockstep/broker/internal/mutant"
+	"lockstep/broker/internal/shardlog"
 )
 
 // SegmentRange is a segment of the shard's log as Reindex needs it.
@@ -19,10 +20,10 @@ type Replay func(from, to uint64, fn func(index, term uint64, payload []byte) er
 // Reindex finds again where the records lie that a restored state speaks of:
 // all up to index upTo. Sealed segments bring their index along; where it is
 // missing or damaged the segment is read. It fails when records that should
-// be readable are not in the log.
+// be readable are not in the log, with shardlog.ErrDamaged when the log begins after them.
 //
-// A replacement is known by its blob. An appended run was accepted if it follows the one before it, the
-// first of which the state names: whatever lies below that has been replaced, or deleted.
+// A replacement is known by its blob. An appended run was accepted if it follows the one before it.
+// The state names the first of them: whatever lies below that has been replaced, or deleted.
 func (s *Set) Reindex(segments []SegmentRange, upTo uint64, replay Replay) error {
 	ends := map[Key]int64{}
 	for _, seg := range segments {
@@ -42,7 +43,11 @@ func (s *Set) Reindex(segments []SegmentRange, upTo uint64, replay Replay) error
 			return fmt.Errorf("read segment %d again: %w", seg.ID, err)
 		}
 	}
-	if err := s.complete(upTo); err != nil {
+	first := upTo + 1
+	if len(segments) > 0 {
+		first = segments[0].First
+	}
+	if err := s.complete(first, upTo); err != nil {
 		return err
 	}
 	s.Enter(upTo) // which may be no blob
@@ -78,9 +83,9 @@ func (s *Set) loadIndex(seg SegmentRange, ends map[Key]int64) bool {
 	return true
 }
 
-// indexEntry adds the runs of one entry that was applied in an earlier life.
-// Which runs were accepted then is decided as in Apply; of those that nobody can
-// read any more it is not known, as what they followed may be gone.
+// indexEntry adds the runs of one entry that was applied in an earlier life. Which runs were
+// accepted then is decided as in Apply. Of those that nobody can read any more it is not known, as
+// what they followed may be gone.
 func (s *Set) indexEntry(index, term uint64, payload []byte, ends map[Key]int64) error {
 	b, err := parseBlob(payload)
 	if err != nil {
@@ -119,8 +124,9 @@ func (s *Set) indexEntry(index, term uint64, payload []byte, ends map[Key]int64)
 }
 
 // complete checks that each partition's index reaches from its log start to
-// its high watermark.
-func (s *Set) complete(upTo uint64) (err error) {
+// its high watermark. first is the log's first entry.
+func (s *Set) complete(first, upTo uint64) (err error) {
+	lost := false
 	for _, p := range s.All() {
 		p.mu.Lock()
 		hw, end := p.hw.Load(), p.reaches()
@@ -131,9 +137,13 @@ func (s *Set) complete(upTo uint64) (err error) {
 		p.mu.Unlock()
 		if end != hw {
 			err = fmt.Errorf("records of %s are missing: it should have offsets %d to %d, and there is nothing at %d", p.key, p.logStart.Load(), hw, end)
+			lost = lost || 0 < p.restored && p.restored < first // no segment goes that a state needs
 			continue
 		}
 		p.restoring.Store(false)
+	}
+	if lost {
+		err = fmt.Errorf("%w: %w", shardlog.ErrDamaged, err)
 	}
 	return err
 }

@@ -1,7 +1,9 @@
 package partition
 
 import (
+	"cmp"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,9 +11,10 @@ import (
 	"lockstep/broker/internal/recordbatch"
 )
 
-// Old records are written again at the end of the log: as they are, so that old segments can go, or without
-// those that compaction removes. A blob of ReplacingFormat says: of these offsets, these are the records
-// from now on. All replicas apply it at the same index, and so show the same.
+// Old records are written again at the end of the log. They are written as they are, so that old
+// segments can go, or without those that compaction removes. A blob of ReplacingFormat says: of
+// these offsets, these are the records from now on. All replicas apply it at the same index, and so
+// show the same.
 //
 // Which blobs count follows from the log alone: those that are stored in the term that they were stamped
 // for. The leader sees to the rest (shard/replace.go). It reads what it replaces when all earlier
@@ -41,8 +44,21 @@ func AppendReplacement(blob []byte, r Replacement) []byte {
 	return append(blob, r.Batches...)
 }
 
-// CheckReplacement returns an error if r must not be written: it is damaged, cuts a stored batch, has offsets
-// that are not committed, or would remove the newest batch.
+// DamagedError says that batches are not what their checksums or offsets say.
+type DamagedError struct {
+	Key      Key
+	From, To int64
+	Why      error
+}
+
+func (d *DamagedError) Error() string {
+	return fmt.Sprintf("records at offsets %d to %d of %s are damaged: %v", d.From, d.To-1, d.Key, d.Why)
+}
+
+var errChecksum = errors.New("a batch does not match its checksum")
+
+// CheckReplacement returns an error if r must not be written. Then r is damaged (DamagedError),
+// cuts a stored batch, has offsets that are not committed, or would remove the newest batch.
 func (s *Set) CheckReplacement(r Replacement) error {
 	p := s.Existing(r.Key)
 	if p == nil {
@@ -58,12 +74,12 @@ func (s *Set) CheckReplacement(r Replacement) error {
 	for rest := r.Batches; len(rest) > 0; { // nobody can repair what is damaged once it has a new checksum
 		b, after, err := recordbatch.Next(rest)
 		if err != nil || b.Damaged() {
-			return fail("a batch is damaged")
+			return &DamagedError{r.Key, r.From, r.To, cmp.Or(err, errChecksum)}
 		}
 		last, rest = b.LastOffset(), after
 	}
 	if _, err := r.run(0, 0); err != nil {
-		return fail("%v", err)
+		return &DamagedError{r.Key, r.From, r.To, err}
 	}
 	if r.To == hw && last != hw-1 {
 		return fail("the newest batch has to stay")
@@ -141,25 +157,26 @@ func (s *Set) applyReplacing(index uint64, b blob) error {
 	var end int64
 	err := b.replacements(index, func(of Key, r run, to int64) {
 		if len(runs) > 0 && (of != k || r.base != end) {
-			s.replace(k, runs, end)
+			s.replace(k, b.data, runs, end)
 			runs = nil
 		}
 		k, runs, end = of, append(runs, r), to
 	})
 	if err == nil && len(runs) > 0 {
-		s.replace(k, runs, end)
+		s.replace(k, b.data, runs, end)
 	}
 	return err
 }
 
-// replace has neighbouring runs, the last of which ends at end, take the place of what a partition has there.
-func (s *Set) replace(k Key, runs []run, end int64) {
+// replace has neighbouring runs of data, the last of which ends at end, take the place of what a partition has there.
+func (s *Set) replace(k Key, data []byte, runs []run, end int64) {
 	p := s.Existing(k)
 	if p == nil || s.closed(k) || end > p.hw.Load() || end <= p.logStart.Load() {
 		return
 	}
 	p.mu.Lock()
 	p.place(newStretch(s.segment, runs, end, true))
+	p.transactions.replaced(data, runs, end)
 	p.mu.Unlock()
 	p.moved.Add(1)
 	s.dirty[k] = p

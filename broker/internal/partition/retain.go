@@ -6,16 +6,15 @@ import (
 	"slices"
 )
 
-// Expired returns the log start that retention asks for: the offset after the
-// oldest records that are older than before (milliseconds since 1970) or more
-// than keep bytes (-1: no limit). What is dropped together is a run: the batches that
-// came in one entry. As in Kafka the first run that may stay protects all after it,
-// and less than keep bytes never remain.
+// Expired returns the log start that retention asks for. Below it lie the oldest records, as far as
+// they are older than before (milliseconds since 1970) or more than keep bytes (-1: no limit). What
+// is dropped together is a run: the batches that came in one entry. As in Kafka the first run that
+// may stay protects all after it, and less than keep bytes never remain.
 //
-// A run is as old as its largest timestamp says, but at least as old as its arrival: a
-// producer's timestamp from the future, or none, keeps nothing longer. All replicas find
-// the arrival in the entry itself, as the leader's clock in its blob. It is read only for
-// runs whose timestamps do not let them go.
+// A run is as old as its largest timestamp says, but at least as old as its arrival. So a
+// producer's timestamp from the future, or none, keeps nothing longer. All replicas find the
+// arrival in the entry itself, as the leader's clock in its blob. It is read only for runs whose
+// timestamps do not let them go.
 //
 // The answer is between LogStart and HighWatermark; nothing is changed.
 func (p *Partition) Expired(before, keep int64) (int64, error) {

@@ -51,7 +51,7 @@ const (
 	BlobHeaderLen = 16
 	RunHeaderLen  = 24
 	arrivalLen    = 8  // of a rewritten run, behind its header
-	replacingLen  = 24 // of a run that replaces others, likewise
+	replacingLen  = 24 // of a run that replaces others, the same
 )
 
 // headerLen is the length of the headers of a blob's runs, by its format.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"lockstep/broker/internal/recordbatch"
 	"lockstep/broker/internal/reuse"
@@ -42,7 +43,8 @@ type Set struct {
 	dropped map[Key]bool // topic ids are never used again, so neither are these
 
 	level   int                // see SetLevel
-	expired int64              // hour (of the leaders' clocks) in which producers were last expired
+	expired atomic.Int64       // hour (of the leaders' clocks) in which producers last expired, or byCommand
+	ages    ages               // of producers
 	segment uint64             // segment of the newest run; 0 before the first
 	dirty   map[Key]*Partition // have runs in that segment
 
@@ -71,7 +73,7 @@ func (s *Set) GetOrCreate(k Key) *Partition {
 	defer s.mu.Unlock()
 	p := s.byKey[k]
 	if p == nil {
-		p = newPartition(k, s.log)
+		p = newPartition(k, s.log, &s.ages)
 		s.byKey[k] = p
 	}
 	return p
@@ -176,7 +178,10 @@ func (p *Partition) append(r run, end int64, b blob, batches []byte) (stable int
 		if err != nil {
 			break // summarise has walked the same bytes
 		}
-		p.producers.Add(batch, b.clock)
+		if id := batch.ProducerID(); id >= 0 {
+			p.ages.change(p.producers.wrote(id), b.clock)
+			p.producers.Add(batch, b.clock)
+		}
 		if batch.IsTransactional() {
 			p.transactions.add(batch, b.clock)
 			transactional = true
@@ -217,24 +222,9 @@ func summarise(batches []byte) (summary, error) {
 	return s, nil
 }
 
-// expireProducers forgets silent producers once an hour of the leaders'
-// clocks, so that replicas, which see the same clocks, forget the same ones.
-func (s *Set) expireProducers(clock int64) {
-	const hour = 60 * 60 * 1000
-	if clock/hour <= s.expired {
-		return
-	}
-	s.expired = clock / hour
-	for _, p := range s.All() {
-		p.mu.Lock()
-		p.producers.Expire(clock)
-		p.mu.Unlock()
-	}
-}
-
-// AdvanceLogStart makes everything below offset unreadable; offset is capped
-// at the high watermark. It returns the new log start. Runs without an index stay in memory all the same: this entry
-// may lie above their segment, and who begins with a state in between needs an index with them.
+// AdvanceLogStart makes everything below offset unreadable; offset is capped at the high watermark.
+// It returns the new log start. Runs without an index stay in memory all the same. This entry may
+// lie above their segment, and who begins with a state in between needs an index with them.
 func (s *Set) AdvanceLogStart(k Key, offset int64) int64 {
 	p := s.GetOrCreate(k)
 	offset = min(offset, p.hw.Load())
@@ -259,9 +249,9 @@ func (s *Set) AdvanceLogStart(k Key, offset int64) int64 {
 	return offset
 }
 
-// Drop forgets a partition, whose topic is deleted. What a leader that has not
-// heard of the deletion may still append to it goes the same way: offsets that begin
-// again at 0 would be mistaken for the old ones when the log is read again.
+// Drop forgets a partition, whose topic is deleted. What a leader that has not heard of the
+// deletion may still append to it goes the same way. Its offsets begin again at 0, and would be
+// mistaken for the old ones when the log is read again.
 func (s *Set) Drop(k Key) {
 	if !s.Ended(k.Topic) {
 		s.dropped[k] = true
@@ -277,6 +267,7 @@ func (s *Set) forget(k Key) {
 	delete(s.byKey, k)
 	s.mu.Unlock()
 	if p != nil {
+		p.ages.drop(p.producers)
 		p.gone.Store(true)
 		s.changed[p] = struct{}{}
 	}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -9,12 +10,11 @@ import (
 )
 
 // Formats of what Snapshot writes. Commit 7c5aedd reads format 2 only, so format 3 is written from
-// the cluster's level 2 on, and keeps that version from a data directory that it would misread.
+// the cluster's level 2 on. That keeps the old version from a data directory that it would misread.
 //
-// Format 3 has the fields of format 2, and those that were added since; so has format 4, which is
-// written from level 3 on. Until a version with level 3 is released a field may still be added: write and
-// read it only where the format is 4 or more, and give it the value that an older state implies.
-// Afterwards a new field needs format 5 and a new level.
+// Format 3 has the fields of format 2, and more; so has format 4, which is written from level 3 on.
+// All three are released: a new field needs format 5 and a new level. It gets the value that an older
+// state implies.
 const (
 	stateFormat2 = 2
 	stateFormat3 = 3
@@ -35,7 +35,7 @@ func (s *Set) stateFormat() int32 {
 func (s *Set) Snapshot() []byte {
 	all := s.All()
 	out := kbin.AppendInt32(nil, s.stateFormat())
-	out = kbin.AppendInt64(out, s.expired)
+	out = kbin.AppendInt64(out, s.expired.Load())
 	out = kbin.AppendInt32(out, int32(len(all)))
 	for _, p := range all {
 		p.mu.RLock()
@@ -79,7 +79,8 @@ func (t Producers) encode(out []byte, format int32) []byte {
 		out = kbin.AppendInt16(out, p.epoch)
 		out = kbin.AppendInt64(out, p.clock)
 		out = kbin.AppendInt8(out, int8(p.n))
-		for _, q := range p.seqs[:p.n] {
+		for i := range p.n {
+			q := p.batch(i)
 			out = kbin.AppendInt32(out, q.first)
 			out = kbin.AppendInt32(out, q.last)
 			out = kbin.AppendInt64(out, q.base)
@@ -114,7 +115,8 @@ func (s *Set) Restore(state []byte) error {
 	if decoded.format > stateFormat2 {
 		s.SetLevel(int(decoded.format) - 1)
 	}
-	s.expired, s.dropped, s.segment = decoded.expired, decoded.dropped, 0
+	s.dropped, s.segment = decoded.dropped, 0
+	s.expired.Store(decoded.expired)
 	s.mu.Lock()
 	s.ended = decoded.ended
 	s.mu.Unlock()
@@ -142,7 +144,9 @@ func (p *Partition) reset(st partitionState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.restoring.Store(true) // until Reindex is through
+	p.cache.forget(math.MaxInt64)
 	p.older, p.runs, p.end, p.restored = nil, nil, st.hw, st.first
+	p.ages.drop(p.producers)
 	p.epochs, p.producers = st.epochs, st.producers
 	p.cleaned, p.shown, p.transactions = st.cleaned, st.shown, st.transactions
 	for id := range p.transactions.open {
@@ -150,9 +154,15 @@ func (p *Partition) reset(st partitionState) {
 			producer.open = true
 		}
 	}
-	if mutant.Is(mutant.RebuiltForgets) {
+	switch {
+	case mutant.Is(mutant.RebuiltForgets):
 		p.producers = Producers{}
+	case mutant.Is(mutant.ForgetsAborted):
+		p.transactions.aborted = nil
+	case mutant.Is(mutant.ForgetsOpen):
+		p.transactions.open = nil
 	}
+	p.ages.add(p.producers)
 	p.logStart.Store(st.logStart)
 	p.stable.Store(min(p.stable.Load(), st.hw)) // never above the high watermark
 	p.hw.Store(st.hw)
@@ -218,15 +228,17 @@ func decodeProducers(r *kbin.Reader, format int32) (Producers, error) {
 	t := Producers{}
 	for n := r.Int32(); n > 0 && r.Ok(); n-- {
 		id := r.Int64()
-		p := &producer{epoch: r.Int16(), clock: r.Int64(), n: int(r.Int8())}
-		if p.n < 0 || p.n > remembered || p.n == 0 && format < stateFormat4 {
-			return nil, fmt.Errorf("producer %d with %d batches", id, p.n)
+		p, batches := &producer{epoch: r.Int16(), clock: r.Int64()}, r.Int8()
+		if batches < 0 || batches > remembered || batches == 0 && format < stateFormat4 {
+			return nil, fmt.Errorf("producer %d with %d batches", id, batches)
 		}
-		for i := range p.n {
-			p.seqs[i] = sequence{first: r.Int32(), last: r.Int32(), base: r.Int64()}
+		for range batches {
+			p.remember(sequence{first: r.Int32(), last: r.Int32(), base: r.Int64()})
 		}
-		if p.from = p.seqs[0].first; format >= stateFormat3 {
+		if format >= stateFormat3 {
 			p.from = r.Int32()
+		} else {
+			p.from = p.batch(0).first
 		}
 		t[id] = p
 	}

@@ -42,6 +42,16 @@ func (p *Partition) stored(offset int64) (found Stored, err error) {
 	if found.Arrived, err = p.arrival(r); err != nil {
 		return found, err
 	}
-	found.Batches, err = p.readRun(nil, r, runTo{r, next}.clipper(r.base, next, math.MaxInt, false))
+	found.Batches, err = p.wholeRun(nil, r, next)
 	return found, err
+}
+
+// wholeRun reads all that a run has up to offset next, behind what is in buf if that has room. It fails where batches have other offsets
+// than the run.
+func (p *Partition) wholeRun(buf []byte, r run, next int64) ([]byte, error) {
+	batches, err := p.readRun(buf, r, runTo{r, next}.clipper(r.base, next, math.MaxInt, false))
+	if err == nil && !r.cut && len(batches) != int(r.size) {
+		err = fmt.Errorf("the run has %d bytes, and %d of them are of its offsets", r.size, len(batches))
+	}
+	return batches, err
 }

@@ -19,6 +19,7 @@ type stretch struct {
 	count      uint32 // of them
 	moved      bool   // its runs took the place of earlier ones; else they were appended, in the order of the log
 	clipped    bool   // its runs have more than counts: others have the rest by now
+	shortened  bool   // the same, at its end
 	fresh      *[]run // its runs, until the segment is complete and has its index
 }
 
@@ -42,6 +43,7 @@ func (st stretch) part(first, end int64) stretch {
 		return newStretch(st.segment, clip(*st.fresh, st.end, first, end), end, st.moved)
 	}
 	st.bytes = int64(float64(st.bytes) * float64(end-first) / float64(st.end-st.first))
+	st.shortened = st.shortened || end < st.end
 	st.first, st.end, st.clipped = first, end, true
 	return st
 }
@@ -118,8 +120,19 @@ func (s *indexes) runsOf(st stretch) ([]run, error) {
 		return *st.fresh, nil
 	}
 	runs, err := s.read(st)
-	if err != nil || !st.clipped {
-		return runs, err
+	if err != nil {
+		return nil, err
 	}
-	return clip(runs, math.MaxInt64, st.first, st.end), nil // where the last run ends is not known: it may be cut
+	return st.counting(runs), nil
+}
+
+// counting returns those of the runs in a stretch's index that count.
+func (st stretch) counting(runs []run) []run {
+	switch {
+	case !st.clipped:
+		return runs
+	case st.shortened: // where the last run ends is not known: it may be cut
+		return clip(runs, math.MaxInt64, st.first, st.end)
+	}
+	return clip(runs, st.end, st.first, st.end)
 }

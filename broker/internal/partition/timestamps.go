@@ -6,10 +6,10 @@ import (
 	"lockstep/broker/internal/recordbatch"
 )
 
-// OffsetForTimestamp returns the first batch that reaches beyond from and whose largest
-// timestamp is at or after ts (milliseconds); nil when there is none. Which record of it
-// is meant is for the caller to find, as that may mean to decompress; of the batch at the
-// log start it may be one that was deleted.
+// OffsetForTimestamp returns the first batch that reaches beyond from and whose largest timestamp
+// is at or after ts (milliseconds); nil when there is none. Which record of it is meant is for the
+// caller to find, as that may mean to decompress. Of the batch at the log start it may be one that
+// was deleted.
 func (p *Partition) OffsetForTimestamp(ts, from int64) (recordbatch.Batch, error) {
 	return p.findBatch(from, func(maxTS int64) bool { return maxTS >= ts })
 }

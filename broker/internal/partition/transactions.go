@@ -74,6 +74,38 @@ func (t *transactions) forget(start int64) {
 	}
 }
 
+// replaced forgets aborted transactions whose markers are not in runs of data, which take the place of all up to offset end. Their records
+// have gone before. A reader who is told of such a transaction would wait for its marker, and pass over what its producer wrote later.
+func (t *transactions) replaced(data []byte, runs []run, end int64) {
+	at := func(offset int64) int {
+		return sort.Search(len(t.aborted), func(i int) bool { return t.aborted[i].Last >= offset })
+	}
+	from, to := at(runs[0].base), at(end)
+	if from == to {
+		return
+	}
+	markers := map[int64]bool{}
+	for _, r := range runs {
+		for rest := data[r.pos:][:r.size]; len(rest) > 0; {
+			b, after, err := recordbatch.Next(rest)
+			if err != nil {
+				break // the run was walked before
+			}
+			if b.IsControl() {
+				markers[b.BaseOffset()] = true
+			}
+			rest = after
+		}
+	}
+	left := slices.Clone(t.aborted[:from])
+	for _, a := range t.aborted[from:to] {
+		if markers[a.Last] {
+			left = append(left, a)
+		}
+	}
+	t.aborted = append(left, t.aborted[to:]...)
+}
+
 // LastStable is the offset up to which all transactions are decided. It is at most the high watermark, and never falls.
 func (p *Partition) LastStable() int64 {
 	if mutant.Is(mutant.ShowsOpen) {
@@ -118,7 +150,7 @@ func (p *Partition) ActiveProducers() (all []ActiveProducer) {
 	for id, known := range p.producers {
 		one := ActiveProducer{ID: id, Epoch: known.epoch, LastSequence: -1, Clock: known.clock, OpenSince: -1}
 		if known.n > 0 {
-			one.LastSequence = known.seqs[known.n-1].last
+			one.LastSequence = known.newest.last
 		}
 		if o, open := p.transactions.open[id]; open {
 			one.OpenSince = o.first
@@ -168,6 +200,19 @@ type OpenTransaction struct {
 	Key      Key
 	Producer int64
 	Epoch    int16
+	First    int64 // offset of its first record
+}
+
+// IsOpen reports whether a transaction that OpenSince has listed is still open.
+func (s *Set) IsOpen(t OpenTransaction) bool {
+	p := s.Existing(t.Key)
+	if p == nil {
+		return false
+	}
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	o, open := p.transactions.open[t.Producer]
+	return open && o.first == t.First
 }
 
 // OpenSince lists the transactions that have been open since before a time of the leaders' clocks, in milliseconds since 1970.
@@ -176,7 +221,7 @@ func (s *Set) OpenSince(before int64) (all []OpenTransaction) {
 		p.mu.RLock()
 		for id, o := range p.transactions.open {
 			if known := p.producers[id]; o.clock < before && known != nil {
-				all = append(all, OpenTransaction{Key: p.key, Producer: id, Epoch: known.epoch})
+				all = append(all, OpenTransaction{Key: p.key, Producer: id, Epoch: known.epoch, First: o.first})
 			}
 		}
 		p.mu.RUnlock()

@@ -2,10 +2,9 @@ package rafttransport
 
 import "time"
 
-// A Beat ticks like a time.Ticker, but all Beats of a period, and of its
-// multiples, tick at the same moments. What wakes up together costs one waking
-// of the process, and on an idle node that is what looking after things costs,
-// whatever is then looked at. A tick that nobody takes is dropped.
+// A Beat ticks like a time.Ticker, but all Beats of a period, and of its multiples, tick at the
+// same moments. What wakes up together costs one waking of the process. On an idle node that is
+// what looking after things costs, whatever is then looked at. A tick that nobody takes is dropped.
 type Beat struct {
 	C     <-chan time.Time
 	timer *time.Timer
@@ -38,8 +37,8 @@ func (t *ShardTransport) awaitBeat() {
 	}
 }
 
-// untilBeat is the time to the next multiple of every on the clock: more than
-// none, and at most every, also when the clock is set meanwhile.
+// untilBeat is the time to the next multiple of every on the clock. It is more than none, and at
+// most every, also when the clock is set meanwhile.
 func untilBeat(now time.Time, every time.Duration) time.Duration {
 	now = now.Round(0) // the time of day decides, not when the process began
 	return now.Truncate(every).Add(every).Sub(now)

@@ -52,10 +52,7 @@ func benchPipeline(b *testing.B, trans raft.Transport, to raft.ServerAddress, si
 	b.SetBytes(int64(size))
 	b.ReportAllocs()
 	b.ResetTimer()
-	cpu := cpuTime(b)
-	defer func() { // steadier than the time where others use the machine
-		b.ReportMetric(float64((cpuTime(b)-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
-	}()
+	defer reportCPU(b)()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -74,6 +71,12 @@ func benchPipeline(b *testing.B, trans raft.Transport, to raft.ServerAddress, si
 		}
 	}
 	<-done
+}
+
+// reportCPU begins to count CPU time, and returns what reports it. That is steadier than the time where others use the machine.
+func reportCPU(b *testing.B) (report func()) {
+	begun := cpuTime(b)
+	return func() { b.ReportMetric(float64((cpuTime(b)-begun).Microseconds())/float64(b.N), "cpu-µs/op") }
 }
 
 // BenchmarkCluster commits entries in three nodes' in-memory logs, 16 at a
@@ -106,10 +109,7 @@ func benchCluster(b *testing.B, trans []raft.Transport, size int) {
 	b.SetBytes(int64(size))
 	b.ReportAllocs()
 	b.ResetTimer()
-	cpu := cpuTime(b)
-	defer func() { // steadier than the time where others use the machine
-		b.ReportMetric(float64((cpuTime(b)-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
-	}()
+	defer reportCPU(b)()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

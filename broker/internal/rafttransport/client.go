@@ -13,8 +13,8 @@ import (
 
 // call is one request and, once done is closed, its outcome.
 type call struct {
-	// timeout is how long the answer may take: from the sending, or if sized
-	// is set, from when the peer has received the whole of it. 0: no limit.
+	// timeout is how long the answer may take from the sending. If sized is set, it counts from
+	// when the peer has received the whole of it. 0: no limit.
 	timeout time.Duration
 	sized   bool
 	// hook, if set, runs once before done is closed, in a goroutine that must

@@ -6,10 +6,13 @@ import (
 	"io"
 	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"lockstep/broker/internal/rafttransport/linktest"
 )
 
 // node is a Mux and its Rafts.
@@ -24,8 +27,8 @@ type node struct {
 type cluster struct {
 	t       testing.TB
 	nodes   map[int32]*node
-	proxies map[[2]int32]*proxy
-	push    bool
+	proxies map[[2]int32]*linktest.Proxy
+	push    atomic.Bool // leaders push commits
 }
 
 func raftConfig(id int32) *raft.Config {
@@ -49,10 +52,11 @@ func newCluster(t testing.TB, nodes, shards int, push bool, tune func(*raft.Conf
 }
 
 // clusterOf starts Rafts on Muxes that do not run yet.
-func clusterOf(t testing.TB, all map[int32]*Mux, proxies map[[2]int32]*proxy, shards int, push bool, tune func(*raft.Config)) *cluster {
+func clusterOf(t testing.TB, all map[int32]*Mux, proxies map[[2]int32]*linktest.Proxy, shards int, push bool, tune func(*raft.Config)) *cluster {
 	t.Helper()
 	nodes := len(all)
-	c := &cluster{t: t, nodes: make(map[int32]*node), proxies: proxies, push: push}
+	c := &cluster{t: t, nodes: make(map[int32]*node), proxies: proxies}
+	c.push.Store(push)
 	var conf raft.Configuration
 	for id := int32(1); id <= int32(nodes); id++ {
 		sid, addr := serverAddr(id)
@@ -93,7 +97,7 @@ func (c *cluster) start(n *node, shard int, rc *raft.Config, conf raft.Configura
 		if r == nil {
 			r = <-ready
 		}
-		if c.push && r.State() == raft.Leader {
+		if c.push.Load() && r.State() == raft.Leader {
 			for peer := range c.nodes {
 				trans.PushCommit(peer, r.CurrentTerm(), l.Index, l.Term, l.Index)
 			}
@@ -163,6 +167,7 @@ func (c *cluster) applied(shard int, count uint64, nodes ...int32) {
 }
 
 func TestClusterReplicatesAllShards(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 6, false, func(rc *raft.Config) { rc.CommitTimeout = 50 * time.Millisecond })
 	for shard := range 6 {
 		leader := c.leader(shard, 1, 2, 3)
@@ -194,6 +199,7 @@ func TestClusterReplicatesAllShards(t *testing.T) {
 }
 
 func TestClusterSurvivesLeaderFailure(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 6, true, nil)
 	dead := c.leader(0, 1, 2, 3)
 	var rest []int32
@@ -219,6 +225,7 @@ func TestClusterSurvivesLeaderFailure(t *testing.T) {
 }
 
 func TestClusterTransfersLeadership(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 1, false, nil)
 	from := c.leader(0, 1, 2, 3)
 	to := from%3 + 1
@@ -234,6 +241,7 @@ func TestClusterTransfersLeadership(t *testing.T) {
 // TestClusterHealsBlackHole cuts a follower off without a single reset, both
 // ways, under load, and expects it to catch up soon after.
 func TestClusterHealsBlackHole(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 2, true, nil)
 	leader := c.leader(0, 1, 2, 3)
 	cut, other := leader%3+1, (leader+1)%3+1
@@ -241,7 +249,7 @@ func TestClusterHealsBlackHole(t *testing.T) {
 	c.apply(0, leader, 10, 1000)
 	c.applied(0, 10, 1, 2, 3)
 	for _, l := range links {
-		c.proxies[l].hole()
+		c.proxies[l].Silence()
 	}
 	began, n := time.Now(), 10
 	for time.Since(began) < 4*time.Second {
@@ -256,7 +264,7 @@ func TestClusterHealsBlackHole(t *testing.T) {
 		t.Errorf("the leader heard of the cut node %v ago", age)
 	}
 	for _, l := range links {
-		c.proxies[l].heal()
+		c.proxies[l].Heal()
 	}
 	began = time.Now()
 	c.applied(0, uint64(n), cut)
@@ -269,25 +277,26 @@ func TestClusterHealsBlackHole(t *testing.T) {
 // TestClusterOneDirectionCut cuts only what one follower asks the leader, then
 // only what the leader asks the follower.
 func TestClusterOneDirectionCut(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 1, true, nil)
 	leader := c.leader(0, 1, 2, 3)
 	cut := leader%3 + 1
-	c.proxies[[2]int32{cut, leader}].hole()
+	c.proxies[[2]int32{cut, leader}].Silence()
 	eventually(t, 10*time.Second, "the follower notices", func() bool {
 		return c.nodes[cut].mux.peers[leader].links[urgent].get() == nil
 	})
 	c.apply(0, leader, 50, 1000)
 	c.applied(0, 50, 1, 2, 3) // replication does not need that direction
 
-	c.proxies[[2]int32{cut, leader}].heal()
-	c.proxies[[2]int32{leader, cut}].hole()
+	c.proxies[[2]int32{cut, leader}].Heal()
+	c.proxies[[2]int32{leader, cut}].Silence()
 	eventually(t, 10*time.Second, "the leader notices", func() bool {
 		return c.nodes[leader].mux.peers[cut].links[bulk].get() == nil
 	})
 	leader = c.leader(0, 1, 2, 3) // the follower may have won an election, or not: pre-vote
 	c.apply(0, leader, 50, 1000)
 	for l := range c.proxies {
-		c.proxies[l].heal()
+		c.proxies[l].Heal()
 	}
 	c.applied(0, 100, 1, 2, 3)
 }
@@ -296,6 +305,7 @@ func TestClusterOneDirectionCut(t *testing.T) {
 // third node. The leader stays, as it is heard. Then it falls silent, while the third node lives:
 // another one is elected, for which the cut off follower is needed.
 func TestClusterJudgesTheEnds(t *testing.T) {
+	t.Parallel()
 	all, proxies := muxes(t, 3, func(c *Config) { c.Relay = true })
 	c := clusterOf(t, all, proxies, 1, true, nil)
 	leader := c.leader(0, 1, 2, 3)
@@ -304,8 +314,8 @@ func TestClusterJudgesTheEnds(t *testing.T) {
 	c.applied(0, 10, 1, 2, 3)
 	term := c.nodes[leader].rafts[0].CurrentTerm()
 
-	proxies[[2]int32{cut, leader}].sever()
-	proxies[[2]int32{leader, cut}].sever()
+	proxies[[2]int32{cut, leader}].Sever()
+	proxies[[2]int32{leader, cut}].Sever()
 	goesThrough(t, all[cut], leader, third)
 	goesThrough(t, all[leader], cut, third)
 	began := time.Now()
@@ -317,8 +327,8 @@ func TestClusterJudgesTheEnds(t *testing.T) {
 		t.Errorf("the term went from %d to %d although all hear the leader", term, now)
 	}
 
-	proxies[[2]int32{third, leader}].hole()
-	proxies[[2]int32{leader, third}].hole()
+	proxies[[2]int32{third, leader}].Silence()
+	proxies[[2]int32{leader, third}].Silence()
 	began = time.Now()
 	next := c.leader(0, cut, third)
 	t.Logf("node %d leads after %v", next, time.Since(began).Round(time.Millisecond))
@@ -326,12 +336,13 @@ func TestClusterJudgesTheEnds(t *testing.T) {
 }
 
 func TestClusterSurvivesResets(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 1, true, nil)
 	leader := c.leader(0, 1, 2, 3)
 	for round := range 10 {
 		for i := range 20 {
 			if i == 10 {
-				c.proxies[[2]int32{leader, leader%3 + 1}].reset()
+				c.proxies[[2]int32{leader, leader%3 + 1}].Reset()
 			}
 			c.apply(0, leader, 1, 20_000)
 		}
@@ -341,6 +352,7 @@ func TestClusterSurvivesResets(t *testing.T) {
 
 // TestClusterInstallsSnapshot lets a follower fall behind a compacted log.
 func TestClusterInstallsSnapshot(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 2, false, func(rc *raft.Config) { rc.TrailingLogs = 1 })
 	leader := c.leader(0, 1, 2, 3)
 	cut := leader%3 + 1
@@ -348,7 +360,7 @@ func TestClusterInstallsSnapshot(t *testing.T) {
 	c.applied(0, 5, 1, 2, 3)
 	for l, p := range c.proxies {
 		if l[0] == cut || l[1] == cut {
-			p.hole()
+			p.Silence()
 		}
 	}
 	leader = c.leader(0, leader, 6-leader-cut)
@@ -360,7 +372,7 @@ func TestClusterInstallsSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range c.proxies {
-		p.heal()
+		p.Heal()
 	}
 	c.applied(0, 105, cut)
 	eventually(t, 5*time.Second, "the snapshot is done", func() bool { match, _ := c.nodes[leader].mux.Shard(0).Follower(cut); return match >= 105 })
@@ -374,8 +386,10 @@ func TestClusterInstallsSnapshot(t *testing.T) {
 
 // followerDelay returns the median time from the leader's to a follower's
 // applying of single entries.
-func followerDelay(t *testing.T, push bool) time.Duration {
-	c := newCluster(t, 3, 1, push, nil)
+func (c *cluster) followerDelay(push bool) time.Duration {
+	t := c.t
+	t.Helper()
+	c.push.Store(push)
 	leader := c.leader(0, 1, 2, 3)
 	var delays []time.Duration
 	for range 5 {
@@ -404,7 +418,8 @@ func followerDelay(t *testing.T, push bool) time.Duration {
 }
 
 func TestPushedCommitsArriveSooner(t *testing.T) {
-	with, without := followerDelay(t, true), followerDelay(t, false)
+	c := newCluster(t, 3, 1, true, nil)
+	with, without := c.followerDelay(true), c.followerDelay(false)
 	if with > without/4 || with > raftConfig(1).CommitTimeout/4 {
 		t.Errorf("a follower applies %v after the leader with pushes, %v without", with, without)
 	}

@@ -9,15 +9,14 @@ import (
 	"lockstep/broker/internal/checksum"
 )
 
-// entryMeta is what an entry takes in front of the payloads, in bytes: index,
-// term and time (8 each), data and extension length (4 each), type.
+// entryMeta is what an entry takes in front of the payloads, in bytes. It has index, term and time
+// (8 each), data and extension length (4 each), and type.
 const entryMeta = 8 + 8 + 8 + 4 + 4 + 1
 
-// encodeAppend encodes req with entries in place of its own (a request may
-// travel in parts, see split). The entries' bytes are returned in tail as they
-// lie; nothing else of req is referred to afterwards. The deprecated Leader is
-// not sent, nor is a vote's Candidate: Raft looks at them only where the header
-// has no Addr, and it always has.
+// encodeAppend encodes req with entries in place of its own (a request may travel in parts, see
+// split). The entries' bytes are returned in tail as they lie; nothing else of req is referred to
+// afterwards. The deprecated Leader is not sent, nor is a vote's Candidate. Raft looks at them only
+// where the header has no Addr, and it always has.
 func encodeAppend(req *raft.AppendEntriesRequest, entries []*raft.Log) (frame []byte, tail []chunk) {
 	b := newFrame(64 + len(req.ID) + len(req.Addr) + entryMeta*len(entries))
 	b = putRPCHeader(b, req.RPCHeader)

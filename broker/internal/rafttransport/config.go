@@ -62,9 +62,9 @@ type Config struct {
 	// longer pause, up to 10 s, so that failing often would leave a healed
 	// follower behind for that long. 5 min.
 	LinkWait time.Duration
-	// SnapshotStall is how long a snapshot's receiver may take for one chunk;
-	// SnapshotFinish how long for restoring it once all is sent, which takes a while of
-	// each terabyte; after that it is sent all over again. 30 s, 24 h.
+	// SnapshotStall is how long a snapshot's receiver may take for one chunk. SnapshotFinish is how
+	// long it may take for restoring it once all is sent, which takes a while of each terabyte.
+	// After that it is sent all over again. 30 s, 24 h.
 	SnapshotStall, SnapshotFinish time.Duration
 
 	// PipelineDepth and PipelineBytes bound what one pipeline has in flight;
@@ -73,9 +73,9 @@ type Config struct {
 	// hashicorp/raft #541). 4, 4 MiB.
 	PipelineDepth int
 	PipelineBytes int
-	// MisfitPatience is for how long a majority of all nodes must have refused
-	// this one before Run ends because of it: one that was just started again may
-	// be taken for its own predecessor, whose connection still drains. 5 s.
+	// MisfitPatience is for how long a majority of all nodes must have refused this one before Run
+	// ends because of it. One that was just started again may be taken for its own predecessor,
+	// whose connection still drains. 5 s.
 	MisfitPatience time.Duration
 	// MaxHandlers bounds the calls of one connection that run at a time; more
 	// are refused. Whole groups of consumers may wait in them, each for all of its

@@ -11,11 +11,10 @@ import (
 // ErrUnconfirmed says that too few replicas still follow the leader.
 var ErrUnconfirmed = errors.New("leadership is not confirmed by a majority")
 
-// ConfirmLeader asks all followers, with a heartbeat of its own to each,
-// whether they still follow this node as leader of term, and returns once need
-// of them have said so (Raft dissertation, section 6.4). Raft's VerifyLeader
-// will not do: it also takes answers to requests that were sent before it was
-// called, which may have been on their way while another leader was elected.
+// ConfirmLeader asks all followers whether they still follow this node as leader of term, with a
+// heartbeat of its own to each. It returns once need of them have said so (Raft dissertation,
+// section 6.4). Raft's VerifyLeader will not do. It also takes answers to requests that were sent
+// before it was called, and another leader may have been elected since.
 //
 // It fails with ErrUnconfirmed, ErrClosed or the error of ctx.
 func (t *ShardTransport) ConfirmLeader(ctx context.Context, term uint64, need int) error {

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestFramesFromManyAtOnce: frames that are written by who sends them, by the writer, or partly by each because the
-// socket was full, come whole and in the order of each sender.
+// TestFramesFromManyAtOnce: frames come whole and in the order of each sender. They are written by
+// who sends them, by the writer, or partly by each because the socket was full.
 func TestFramesFromManyAtOnce(t *testing.T) {
 	const senders, each = 4, 3000
 	near, far := tcpPair(t)

@@ -1,19 +1,18 @@
 // Package rafttransport carries the traffic of every Raft group of a node, and
 // the calls nodes make to each other, over one TCP port.
 //
-// Start at Mux (mux.go): New, Handle, Shard, then Run. ShardTransport (shard.go)
-// is what one Raft group sees: raft.Transport, raft.WithPreVote and
-// raft.WithClose, with both ServerID and ServerAddress being the decimal node
-// id. Then read link.go, greet.go, watch.go and client.go (the side that asks),
-// accept.go and serve.go (the side that answers), inbound.go (the way into Raft),
-// and the things the library does not offer: push.go and views.go. through.go and
-// relay.go are the two sides of a connection through a third node.
+// Start at Mux (mux.go): New, Handle, Shard, then Run. ShardTransport (shard.go) is what one Raft
+// group sees: raft.Transport, raft.WithPreVote and raft.WithClose, with both ServerID and
+// ServerAddress being the decimal node id. Then read link.go, greet.go, watch.go and client.go (the
+// side that asks), and accept.go and serve.go (the side that answers). inbound.go is the way into
+// Raft. push.go and views.go have what the library does not offer. through.go and relay.go are the
+// two sides of a connection through a third node.
 //
 // # Connections
 //
-// A node asks over connections it dialled itself and answers on those its peer
-// dialled, so a proxy in front of a node sees one direction of a link only. Two
-// connections per peer go to the same address:
+// A node asks over connections it dialled itself and answers on those its peer dialled. So a proxy
+// in front of a node sees one direction of a link only. Two connections per peer go to the same
+// address:
 //
 //	urgent  heartbeats, votes, commit pushes, TimeoutNow, small calls
 //	bulk    AppendEntries, snapshots, large calls
@@ -27,9 +26,9 @@
 //	0        8         10     11       12       16         20        24       26        28        32
 //	| magic  | version | lane | status | sender | receiver | cluster | shards | process | CRC-32C |
 //
-// The receiver refuses, and says why, a hello that is meant for another node, or
-// whose sender has another cluster's data, another number of shards, or the id of
-// a process that it hears already (misfit.go).
+// The receiver refuses a hello that does not fit, and says why (misfit.go). It may be meant for
+// another node. Or its sender has another cluster's data, another number of shards, or the id of a
+// process that the receiver hears already.
 //
 // A node greets in version 2 first, and in version 1 when the peer knows no other
 // (greet.go). The frames are the same. From level 2 of the cluster on, version 1
@@ -79,17 +78,16 @@
 //	               count × (index, term, appended at, data length, extension length, type),
 //	               then every entry's data and extension, one after the other
 //
-// On the way out the entries' bytes are handed to writev where they lie; on the
-// way in every entry's Data is a view into one buffer allocated for that frame.
-// Entry data is therefore never to be written to again, on either side.
+// On the way out the entries' bytes are handed to writev where they lie. On the way in every
+// entry's Data is a view into one buffer allocated for that frame. Entry data is therefore never to
+// be written to again, on either side.
 //
 // # Time
 //
-// A connection on which nothing arrives for Config.PeerTimeout, not even the
-// answer to a ping, is closed, whatever is pending on it fails, and it is
-// dialled again. The receiver of a large frame reports bytes as they trickle
-// in, so a slow link is not mistaken for a dead one: an AppendEntries of any
-// size has Config.AppendTimeout from the moment its last byte has arrived.
+// A connection is closed when nothing arrives on it for Config.PeerTimeout, not even the answer to
+// a ping. Whatever is pending on it fails, and it is dialled again. The receiver of a large frame
+// reports bytes as they trickle in, so a slow link is not mistaken for a dead one. An AppendEntries
+// of any size has Config.AppendTimeout from the moment its last byte has arrived.
 //
 // # What must always hold
 //

@@ -7,8 +7,8 @@ import (
 	"lockstep/broker/internal/checksum"
 )
 
-// MaxFrame is the largest body of a frame, in bytes: one log entry, or the
-// request or response of one call, must fit with some 100 bytes to spare.
+// MaxFrame is the largest body of a frame, in bytes. One log entry must fit with some 100 bytes to
+// spare, and so must the request or response of one call.
 const MaxFrame = 64 << 20
 
 // MaxEntry is the largest Data of a log entry, in bytes. Nobody may propose more:
@@ -116,8 +116,8 @@ func parseHeader(p []byte) (header, error) {
 	return h, nil
 }
 
-// maxBody bounds the body of a frame by its type, so that a header alone
-// cannot make the receiver allocate more than the type has use for.
+// maxBody bounds the body of a frame by its type. So a header alone cannot make the receiver
+// allocate more than the type has use for.
 func maxBody(t frameType) uint32 {
 	switch t {
 	case typeAppend, typeCall, typeCall | responseBit:

@@ -24,10 +24,10 @@ type misfitError struct{ error }
 
 func (e misfitError) Unwrap() error { return e.error }
 
-// connect looks for a path to the peer, and returns the first connection that is greeted on
-// one. The direct path has patience to itself, if it does not fail before; when that is over
-// already, a head start. Then other nodes are asked as well, and asked again for as long as the
-// direct path neither works nor fails: one may just have lost its own path to the peer.
+// connect looks for a path to the peer, and returns the first connection that is greeted on one.
+// The direct path has patience to itself, if it does not fail before; when that is over already, a
+// head start. Then other nodes are asked as well, and asked again for as long as the direct path
+// neither works nor fails. One of them may just have lost its own path to the peer.
 func (l *link) connect(ctx context.Context, patience time.Duration) (*client, error) {
 	type outcome struct {
 		cl     *client
@@ -109,9 +109,9 @@ func (g *greeting) otherwise(err error) bool {
 	return true
 }
 
-// greeted connects on one path, directly or through via, and exchanges hellos: in the newest
-// version, and once more in the oldest if the peer knows no other. Nodes that speak no TLS are
-// dialled again without, if they may be.
+// greeted connects on one path, directly or through via, and exchanges hellos. It greets in the
+// newest version, and once more in the oldest if the peer knows no other. Nodes that speak no TLS
+// are dialled again without, if they may be.
 func (l *link) greeted(ctx context.Context, via *peer) (*client, error) {
 	how := greeting{version: protocolVersion}
 	for {

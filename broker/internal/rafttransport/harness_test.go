@@ -7,11 +7,12 @@ import (
 	"net"
 	"strconv"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"lockstep/broker/internal/rafttransport/linktest"
 )
 
 // eventually waits for cond; what says what was waited for.
@@ -51,22 +52,22 @@ func running(t testing.TB, m *Mux) *Mux {
 	return m
 }
 
-// muxes makes nodes 1 to n, with a proxy for each direction of each link:
-// proxies[{1, 2}] stands between node 1, which dials, and node 2.
-func muxes(t testing.TB, n int, tune func(*Config)) (map[int32]*Mux, map[[2]int32]*proxy) {
+// muxes makes nodes 1 to n, with a proxy for each direction of each link. proxies[{1, 2}] stands
+// between node 1, which dials, and node 2.
+func muxes(t testing.TB, n int, tune func(*Config)) (map[int32]*Mux, map[[2]int32]*linktest.Proxy) {
 	t.Helper()
 	listeners := make(map[int32]net.Listener)
 	for id := int32(1); id <= int32(n); id++ {
 		listeners[id] = listen(t)
 	}
-	all, proxies := make(map[int32]*Mux), make(map[[2]int32]*proxy)
+	all, proxies := make(map[int32]*Mux), make(map[[2]int32]*linktest.Proxy)
 	for id := int32(1); id <= int32(n); id++ {
 		cfg := Config{LocalID: id, Listener: listeners[id], Peers: map[int32]string{}}
 		for other := range listeners {
 			if other != id {
-				p := newProxy(t, listeners[other].Addr().String())
+				p := linktest.New(t, listeners[other].Addr().String())
 				proxies[[2]int32{id, other}] = p
-				cfg.Peers[other] = p.listener.Addr().String()
+				cfg.Peers[other] = p.Addr()
 			}
 		}
 		if tune != nil {
@@ -97,120 +98,6 @@ func pair(t testing.TB, tune func(*Config)) (a, b *Mux) {
 func serverAddr(id int32) (raft.ServerID, raft.ServerAddress) {
 	s := strconv.Itoa(int(id))
 	return raft.ServerID(s), raft.ServerAddress(s)
-}
-
-// proxy forwards TCP to target. Each direction can be stopped: bytes then stay
-// where they are, as on a link that loses every packet, until it goes on.
-type proxy struct {
-	target   string
-	listener net.Listener
-	forth    gate // from the dialler to the target
-	back     gate
-
-	mu     sync.Mutex // guards conns
-	conns  map[net.Conn]bool
-	closed atomic.Bool
-	cut    atomic.Bool // new connections are reset
-	wg     sync.WaitGroup
-}
-
-type gate struct {
-	mu   sync.Mutex
-	cond *sync.Cond
-	shut bool
-	slow time.Duration // for every 64 KiB or less
-}
-
-func (g *gate) set(shut bool) {
-	g.mu.Lock()
-	g.shut = shut
-	g.mu.Unlock()
-	g.cond.Broadcast()
-}
-
-func (g *gate) pass() {
-	g.mu.Lock()
-	for g.shut {
-		g.cond.Wait()
-	}
-	slow := g.slow
-	g.mu.Unlock()
-	time.Sleep(slow)
-}
-
-func newProxy(t testing.TB, target string) *proxy {
-	p := &proxy{target: target, listener: listen(t), conns: make(map[net.Conn]bool)}
-	p.forth.cond, p.back.cond = sync.NewCond(&p.forth.mu), sync.NewCond(&p.back.mu)
-	p.wg.Go(p.accept)
-	t.Cleanup(p.close)
-	return p
-}
-
-func (p *proxy) hole() { p.forth.set(true); p.back.set(true) }
-func (p *proxy) heal() { p.cut.Store(false); p.forth.set(false); p.back.set(false) }
-
-// sever breaks the connections there are, and all that come until heal.
-func (p *proxy) sever() { p.cut.Store(true); p.reset() }
-func (p *proxy) close() {
-	p.closed.Store(true)
-	_ = p.listener.Close()
-	p.heal()
-	p.reset()
-	p.wg.Wait()
-}
-
-// reset breaks the connections there are.
-func (p *proxy) reset() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for c := range p.conns {
-		_ = c.Close()
-	}
-}
-
-func (p *proxy) accept() {
-	for {
-		a, err := p.listener.Accept()
-		if err != nil {
-			return
-		}
-		b, err := net.Dial("tcp", p.target)
-		if err != nil {
-			_ = a.Close()
-			continue
-		}
-		p.mu.Lock()
-		p.conns[a], p.conns[b] = true, true
-		p.mu.Unlock()
-		if p.closed.Load() || p.cut.Load() {
-			p.reset()
-		}
-		p.wg.Go(func() { p.copy(b, a, &p.forth) })
-		p.wg.Go(func() { p.copy(a, b, &p.back) })
-	}
-}
-
-func (p *proxy) copy(dst, src net.Conn, g *gate) {
-	defer func() {
-		_, _ = dst.Close(), src.Close()
-		p.mu.Lock()
-		delete(p.conns, dst)
-		delete(p.conns, src)
-		p.mu.Unlock()
-	}()
-	buf := make([]byte, 64<<10)
-	for {
-		n, err := src.Read(buf)
-		g.pass()
-		if n > 0 {
-			if _, err := dst.Write(buf[:n]); err != nil {
-				return
-			}
-		}
-		if err != nil {
-			return
-		}
-	}
 }
 
 // machine is a raft.FSM that counts and keeps the time of the newest entry. On

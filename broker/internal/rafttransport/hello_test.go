@@ -143,8 +143,8 @@ func sealed(h header, body ...byte) []byte {
 	return frame
 }
 
-// TestMisfits has node 2 say hello to nodes 1 and 3 with something that does not fit: it ends by itself, saying what, and
-// the others go on.
+// TestMisfits has node 2 say hello to nodes 1 and 3 with something that does not fit. Node 2 ends
+// by itself, saying what, and the others go on.
 func TestMisfits(t *testing.T) {
 	for _, tt := range []struct {
 		name   string

@@ -59,10 +59,10 @@ func (t *ShardTransport) releaseEntries(in *inbound) {
 	}
 }
 
-// ReuseEntries has the memory of the entries that Raft is given used again. To be
-// called before Raft starts, on a log that holds a reference (RefOf) for as long as it
-// keeps an entry. keep is called before Raft reads entries again that are on their way
-// to a follower already: an answer to the first copies says nothing of the second.
+// ReuseEntries has the memory of the entries that Raft is given used again. To be called before
+// Raft starts, on a log that holds a reference (RefOf) for as long as it keeps an entry. keep is
+// called before Raft reads entries again that are on their way to a follower already. An answer to
+// the first copies says nothing of the second.
 func (t *ShardTransport) ReuseEntries(keep func()) { t.keep.Store(&keep) }
 
 // readsAgain is called where Raft gives up what it was sending.
@@ -95,8 +95,8 @@ func (t *ShardTransport) deliver(in *inbound) error {
 	}
 	if in.append != nil {
 		t.leader.observe(in.from.peer.id, in.append)
-		// Raft would take that for true of whatever its log has up to there, also beyond what
-		// this request vouches for, which may be an older leader's.
+		// Raft would take that for true of whatever its log has up to there. That may reach beyond
+		// what this request vouches for, and may be an older leader's.
 		in.append.LeaderCommitIndex = min(in.append.LeaderCommitIndex, in.append.PrevLogEntry+uint64(len(in.append.Entries)))
 	}
 	if in.typ == typeHeartbeat && t.heartbeatFn.Load() != nil && in.append.Term == t.beatTerm.Load() && t.beat(in) {

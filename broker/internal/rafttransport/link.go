@@ -139,9 +139,8 @@ func (l *link) tell(cl *client, lost error) {
 	}
 }
 
-// refusedPause stands for so many failures that both sides would rather not log
-// the next one soon: the peer is there, but the addresses or versions do not
-// fit.
+// refusedPause stands for so many failures that both sides would rather not log the next one soon.
+// The peer is there, but the addresses or versions do not fit.
 const refusedPause = 1 << 30
 
 // pause waits before the next attempt: doubling, capped, spread by half either

@@ -9,9 +9,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// presence counts the connections to and from a peer. When its process ends,
-// its operating system closes all of them at once: the earliest sign that it
-// is gone, long before its silence would tell.
+// presence counts the connections to and from a peer. When its process ends, its operating system
+// closes all of them at once. That is the earliest sign that it is gone, long before its silence
+// would tell.
 type presence struct {
 	mu       sync.Mutex // guards the following
 	open     int
@@ -50,8 +50,8 @@ func (m *Mux) WatchLost(f func(peer int32)) {
 	}
 }
 
-// Lost returns for how long there has been no connection to or from the peer
-// though there once was: 0 while there is one, or never was.
+// Lost returns for how long there has been no connection to or from the peer though there once was.
+// It is 0 while there is one, or never was.
 func (m *Mux) Lost(peer int32) time.Duration {
 	p := m.peers[peer]
 	if p == nil {
@@ -79,9 +79,9 @@ func (m *Mux) Greet(ctx context.Context, peer int32) error {
 	return err
 }
 
-// Stand makes the local Raft stand for election at once, as a leader that hands
-// over its leadership would ask it to: without a pre-vote, and with votes even of
-// those that still believe in a leader. False when Raft's queue is full.
+// Stand makes the local Raft stand for election at once, as a leader that hands over its leadership
+// would ask it to. That takes no pre-vote, and brings votes even of those that still believe in a
+// leader. False when Raft's queue is full.
 func (t *ShardTransport) Stand() bool {
 	rpc := raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.rpcHeader()}, RespChan: make(chan raft.RPCResponse, 1)}
 	t.inMu.Lock()

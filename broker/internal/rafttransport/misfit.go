@@ -9,11 +9,11 @@ import (
 	"lockstep/broker/internal/checksum"
 )
 
-// Who is started with another cluster's data would bring entries of the same
-// index and term that are not the same; with another number of shards, it would
-// be missed in some, or look for groups elsewhere; and of two processes with one
-// id each could vote. So these are refused. Which side is the wrong one a single
-// refusal does not tell: a node ends when a majority of all nodes has refused it.
+// Each misfit does harm. With another cluster's data a node would bring entries of the same index
+// and term that are not the same. With another number of shards it would be missed in some, or look
+// for groups elsewhere. And of two processes with one id each could vote. So these are refused.
+// Which side is the wrong one a single refusal does not tell: a node ends when a majority of all
+// nodes has refused it.
 
 // hello is what this node says to node to.
 func (m *Mux) hello(l lane, status helloStatus, to int32) hello {

@@ -207,9 +207,8 @@ func (m *Mux) sweepLoop(ctx context.Context) error {
 	}
 }
 
-// Shard returns the transport of a Raft group, made on first use or after the
-// last one was closed (which raft does when it is shut down). It is closed from
-// the start if the Mux is.
+// Shard returns the transport of a Raft group. It makes one on first use, and after the last one
+// was closed (which raft does when it is shut down). It is closed from the start if the Mux is.
 func (m *Mux) Shard(id uint32) *ShardTransport {
 	m.mu.Lock()
 	defer m.mu.Unlock()

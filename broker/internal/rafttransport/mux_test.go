@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// TestParkedCallsLeaveRoom: the members of a group that come by way of one node all
-// wait at its coordinator at a time, and must not keep anything else out.
+// TestParkedCallsLeaveRoom: the members of a group that come by way of one node all wait at its
+// coordinator at a time. They must not keep anything else out.
 func TestParkedCallsLeaveRoom(t *testing.T) {
 	const members = 2000
 	a, b := pair(t, nil)
@@ -190,6 +190,7 @@ func TestContactAndStats(t *testing.T) {
 // TestSilentPeer stops a link without closing it: what is pending fails in
 // about PeerTimeout, and after healing the peers find each other again.
 func TestSilentPeer(t *testing.T) {
+	t.Parallel()
 	all, proxies := muxes(t, 2, func(c *Config) {
 		c.PingInterval, c.PeerTimeout, c.DialTimeout, c.RedialMax = 50*time.Millisecond, time.Second, 300*time.Millisecond, 50*time.Millisecond
 	})
@@ -205,7 +206,7 @@ func TestSilentPeer(t *testing.T) {
 	failed := make(chan error, 1)
 	go func() { _, err := a.Call(context.Background(), 2, 1, nil); failed <- err }()
 	<-entered
-	proxies[[2]int32{1, 2}].hole()
+	proxies[[2]int32{1, 2}].Silence()
 	began := time.Now()
 	if err := <-failed; !errors.Is(err, ErrUnreachable) || !strings.Contains(err.Error(), "nothing heard") {
 		t.Errorf("the pending call: %v", err)
@@ -220,12 +221,13 @@ func TestSilentPeer(t *testing.T) {
 	if b.peers[1].links[urgent].get() == nil {
 		t.Error("the other direction broke as well")
 	}
-	proxies[[2]int32{1, 2}].heal()
+	proxies[[2]int32{1, 2}].Heal()
 	up(t, a, 2)
 }
 
 // TestSlowLinkIsNotDead sends a frame that takes several PeerTimeouts.
 func TestSlowLinkIsNotDead(t *testing.T) {
+	t.Parallel()
 	all, proxies := muxes(t, 2, func(c *Config) {
 		c.PingInterval, c.PeerTimeout = 100*time.Millisecond, time.Second
 	})
@@ -233,10 +235,7 @@ func TestSlowLinkIsNotDead(t *testing.T) {
 	up(t, a, 2)
 	up(t, b, 1)
 	b.Handle(1, func(_ context.Context, _ int32, req []byte) ([]byte, error) { return req[:1], nil })
-	slow := &proxies[[2]int32{1, 2}].forth
-	slow.mu.Lock()
-	slow.slow = 10 * time.Millisecond
-	slow.mu.Unlock()
+	proxies[[2]int32{1, 2}].Forth.Slow(10 * time.Millisecond)
 	began := time.Now()
 	if _, err := a.Call(context.Background(), 2, 1, make([]byte, 24<<20)); err != nil {
 		t.Errorf("after %v: %v", time.Since(began), err)
@@ -256,7 +255,7 @@ func TestReconnectsAfterResets(t *testing.T) {
 	for range 5 {
 		up(t, a, 2)
 		before := a.Stats()[0].Connects
-		proxies[[2]int32{1, 2}].reset()
+		proxies[[2]int32{1, 2}].Reset()
 		eventually(t, 10*time.Second, "both connections are made again", func() bool { return a.Stats()[0].Connects == before+2 })
 	}
 	up(t, a, 2)

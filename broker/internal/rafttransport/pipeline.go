@@ -12,11 +12,10 @@ import (
 // pipelineLag is how many entries a follower may be behind the commit index to
 // be served by a pipeline; it is raft's default MaxAppendEntries.
 //
-// In a pipeline, Raft sends one request of at most MaxAppendEntries each time
-// something is appended or CommitTimeout passes: a follower that is farther
-// behind when writes pause would be given that many entries a second. Outside a
-// pipeline it sends until nothing is left, and the transport cuts what it sends
-// into parts that are in flight together. So a follower far behind gets no
+// In a pipeline, Raft sends one request of at most MaxAppendEntries each time something is appended
+// or CommitTimeout passes. A follower that is farther behind when writes pause would be given only
+// that many entries each time. Outside a pipeline it sends until nothing is left, and the transport
+// cuts what it sends into parts that are in flight together. So a follower far behind gets no
 // pipeline, and loses the one it has.
 const pipelineLag = 64
 

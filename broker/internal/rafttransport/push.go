@@ -55,11 +55,10 @@ func (f *follower) sending(term, last, commit uint64) (had uint64) {
 	return 0
 }
 
-// lost looks whether a follower has less than what it had acknowledged before it
-// was asked: then its disk was emptied, and it knows nothing of what it was told.
-// The answer holds its last index as of when it took the request; that an answer
-// is late, or says nothing of what was on its way, therefore does no harm. f.mu is
-// held.
+// lost looks whether a follower has less than what it had acknowledged before it was asked. Then
+// its disk was emptied, and it knows nothing of what it was told. The answer holds its last index
+// as of when it took the request. So it does no harm that an answer is late, or says nothing of
+// what was on its way. f.mu is held.
 func (f *follower) lost(had uint64, resp *raft.AppendEntriesResponse) {
 	if resp.LastLog < had {
 		f.match.Store(min(f.match.Load(), resp.LastLog))
@@ -104,11 +103,10 @@ func (f *follower) answered(term, had, last, commit uint64, resp *raft.AppendEnt
 	f.push()
 }
 
-// PushCommit tells a follower, without waiting, that commit is committed: an
-// AppendEntries without entries after (prevIndex, prevTerm), which must be an
-// entry of this leader's log at or after commit. It is for the leader of term,
-// when its commit index moves; otherwise followers learn of it with the next
-// entries or after raft's CommitTimeout.
+// PushCommit tells a follower, without waiting, that commit is committed. It sends an AppendEntries
+// without entries after (prevIndex, prevTerm), which must be an entry of this leader's log at or
+// after commit. It is for the leader of term, when its commit index moves; otherwise followers
+// learn of it with the next entries or after raft's CommitTimeout.
 //
 // At most one push per follower is in flight and the newest wins. A follower
 // that has not acknowledged prevIndex yet is told when it does. Nothing is sent

@@ -9,10 +9,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"lockstep/broker/internal/rafttransport/linktest"
 )
 
 // relaying starts n nodes that relay, and waits until all are connected. tune may be nil.
-func relaying(t *testing.T, n int, tune func(*Config)) (map[int32]*Mux, map[[2]int32]*proxy) {
+func relaying(t *testing.T, n int, tune func(*Config)) (map[int32]*Mux, map[[2]int32]*linktest.Proxy) {
 	t.Helper()
 	all, proxies := muxes(t, n, func(c *Config) {
 		c.Relay = true
@@ -34,8 +36,8 @@ func relaying(t *testing.T, n int, tune func(*Config)) (map[int32]*Mux, map[[2]i
 	return all, proxies
 }
 
-// via returns the node through which m reaches peer on both lanes: 0 for none, -1 where there
-// is no connection, or not the same path for both.
+// via returns the node through which m reaches peer on both lanes. It is 0 for none, and -1 where
+// there is no connection, or not the same path for both.
 func via(m *Mux, peer int32) int32 {
 	paths := [numLanes]int32{}
 	for i, l := range m.peers[peer].links {
@@ -58,16 +60,17 @@ func goesThrough(t *testing.T, m *Mux, peer, third int32) {
 	eventually(t, 10*time.Second, "the path is the one that is expected", func() bool { return via(m, peer) == third })
 }
 
-// TestThroughAThird cuts one directed link: the connection goes through the third node, carries
+// TestThroughAThird cuts one directed link. The connection goes through the third node, carries
 // calls, counts as contact between the two ends, and returns to the direct path.
 func TestThroughAThird(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name string
-		cut  func(*proxy)
+		cut  func(*linktest.Proxy)
 	}{
-		{"refused", (*proxy).sever},
-		{"silent", (*proxy).hole},
-		{"silent one way", func(p *proxy) { p.back.set(true) }},
+		{"refused", (*linktest.Proxy).Sever},
+		{"silent", (*linktest.Proxy).Silence},
+		{"silent one way", func(p *linktest.Proxy) { p.Back.Shut() }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			// A silent connection is to be replaced long before it is given up.
@@ -92,17 +95,18 @@ func TestThroughAThird(t *testing.T) {
 			if lost := all[2].Lost(1) + all[1].Lost(2); lost != 0 {
 				t.Errorf("the ends have lost each other for %v", lost)
 			}
-			proxies[[2]int32{1, 2}].heal()
+			proxies[[2]int32{1, 2}].Heal()
 			goesThrough(t, all[1], 2, 0)
 			eventually(t, 5*time.Second, "nothing is relayed any more", func() bool { return len(all[3].relays.places) == 0 })
 		})
 	}
 }
 
-// TestThirdLosesItsPathToo takes away the path of two nodes at once: one goes through the other,
+// TestThirdLosesItsPathToo takes away the path of two nodes at once. One goes through the other,
 // whose link falls silent just when the first one's own is healed. The first returns to its own,
 // and the second, which it has turned away till then, goes through it.
 func TestThirdLosesItsPathToo(t *testing.T) {
+	t.Parallel()
 	var logs logBuffer
 	all, proxies := relaying(t, 3, func(c *Config) {
 		// Neither the silent connection nor an attempt on the silent path ends by itself.
@@ -111,11 +115,11 @@ func TestThirdLosesItsPathToo(t *testing.T) {
 			c.Logger = slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 		}
 	})
-	proxies[[2]int32{1, 2}].sever()
+	proxies[[2]int32{1, 2}].Sever()
 	goesThrough(t, all[1], 2, 3)
-	proxies[[2]int32{3, 2}].hole()
+	proxies[[2]int32{3, 2}].Silence()
 	eventually(t, 10*time.Second, "node 1 turns node 3 away", func() bool { return logs.has("refused to relay a connection", "to=2") })
-	proxies[[2]int32{1, 2}].heal()
+	proxies[[2]int32{1, 2}].Heal()
 	goesThrough(t, all[3], 2, 1)
 }
 
@@ -123,14 +127,14 @@ func TestThirdLosesItsPathToo(t *testing.T) {
 // the other.
 func TestOneHopOnly(t *testing.T) {
 	all, proxies := relaying(t, 4, nil)
-	proxies[[2]int32{1, 2}].sever()
-	proxies[[2]int32{3, 2}].sever()
+	proxies[[2]int32{1, 2}].Sever()
+	proxies[[2]int32{3, 2}].Sever()
 	goesThrough(t, all[1], 2, 4)
 	goesThrough(t, all[3], 2, 4)
 	if _, err := all[1].peers[2].links[urgent].greeted(t.Context(), all[1].peers[3]); err == nil || !strings.Contains(err.Error(), "does not reach that node") {
 		t.Errorf("node 3, which goes through node 4 itself, relays to node 2: %v", err)
 	}
-	proxies[[2]int32{4, 2}].sever()
+	proxies[[2]int32{4, 2}].Sever()
 	for _, id := range []int32{1, 3, 4} {
 		eventually(t, 10*time.Second, "nobody reaches node 2", func() bool { return all[id].peers[2].links[urgent].get() == nil })
 	}
@@ -159,8 +163,8 @@ func TestCutOffRelaysNothing(t *testing.T) {
 	}
 }
 
-// TestEndsGreetEachOther has the third node connect to a node that is not the one that is
-// looked for, and to one with another cluster's data: the two ends find out.
+// TestEndsGreetEachOther has the third node connect to a node that is not the one that is looked
+// for, and to one with another cluster's data. The two ends find out.
 func TestEndsGreetEachOther(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
@@ -182,7 +186,7 @@ func TestEndsGreetEachOther(t *testing.T) {
 			l := listen(t)
 			running(t, New(Config{LocalID: tt.id, Listener: l, Peers: map[int32]string{1: "127.0.0.1:1", 3: "127.0.0.1:1"}, Cluster: func() string { return tt.other }}))
 			all[3].peers[2].address = l.Addr().String() // its connections to node 2 stay
-			proxies[[2]int32{1, 2}].sever()
+			proxies[[2]int32{1, 2}].Sever()
 			eventually(t, 10*time.Second, "node 1 says who is there", func() bool { return logs.has("through node 3", tt.want) })
 			if cl := all[1].peers[2].links[urgent].get(); cl != nil {
 				t.Error("node 1 goes on with that connection")
@@ -195,8 +199,8 @@ func TestEndsGreetEachOther(t *testing.T) {
 // who is connected to it hears of it at once.
 func TestDeathShowsThroughARelay(t *testing.T) {
 	all, proxies := relaying(t, 3, nil)
-	proxies[[2]int32{1, 2}].sever()
-	proxies[[2]int32{2, 1}].sever()
+	proxies[[2]int32{1, 2}].Sever()
+	proxies[[2]int32{2, 1}].Sever()
 	goesThrough(t, all[1], 2, 3)
 	goesThrough(t, all[2], 1, 3)
 	lost := make(chan time.Time, 8)
@@ -221,15 +225,16 @@ func TestDeathShowsThroughARelay(t *testing.T) {
 
 // TestThirdFallsSilent takes away the node in the middle, without a word and by its death.
 func TestThirdFallsSilent(t *testing.T) {
+	t.Parallel()
 	all, proxies := relaying(t, 4, nil)
-	proxies[[2]int32{1, 2}].sever()
+	proxies[[2]int32{1, 2}].Sever()
 	eventually(t, 10*time.Second, "node 1 goes through another", func() bool { return via(all[1], 2) > 0 })
 	first := via(all[1], 2)
 	silent := time.Now()
-	proxies[[2]int32{1, first}].hole()
+	proxies[[2]int32{1, first}].Silence()
 	goesThrough(t, all[1], 2, 7-first)
 	t.Logf("through another one after %v", time.Since(silent).Round(time.Millisecond))
-	proxies[[2]int32{1, first}].heal()
+	proxies[[2]int32{1, first}].Heal()
 	up(t, all[1], first)
 	dead := time.Now()
 	if err := all[7-first].Close(); err != nil {
@@ -241,12 +246,13 @@ func TestThirdFallsSilent(t *testing.T) {
 
 // TestRelayOff: a node that was told not to relay neither asks for it nor grants it.
 func TestRelayOff(t *testing.T) {
+	t.Parallel()
 	all, proxies := relaying(t, 3, func(c *Config) { c.Relay = c.LocalID != 3 })
 	if _, err := all[1].peers[2].links[urgent].greeted(t.Context(), all[1].peers[3]); err == nil || !strings.Contains(err.Error(), "--relay is false") {
 		t.Errorf("node 3 relays: %v", err)
 	}
-	proxies[[2]int32{3, 2}].sever()
-	proxies[[2]int32{1, 2}].sever()
+	proxies[[2]int32{3, 2}].Sever()
+	proxies[[2]int32{1, 2}].Sever()
 	never := time.Now().Add(time.Second)
 	eventually(t, 5*time.Second, "a second without a connection", func() bool {
 		for _, id := range []int32{1, 3} {
@@ -261,7 +267,7 @@ func TestRelayOff(t *testing.T) {
 // TestRelaysAreBounded leaves room for one connection.
 func TestRelaysAreBounded(t *testing.T) {
 	all, proxies := relaying(t, 3, func(c *Config) { c.MaxRelayed = 1 })
-	proxies[[2]int32{1, 2}].sever()
+	proxies[[2]int32{1, 2}].Sever()
 	other := all[1].peers[2].links[bulk]
 	eventually(t, 10*time.Second, "one lane goes through the third node", func() bool {
 		for i, l := range all[1].peers[2].links {
@@ -330,14 +336,15 @@ func TestQuietRelaysEnd(t *testing.T) {
 	}
 }
 
-// TestSilenceThatEnds stops a link for a moment: the connection that falls silent is kept when
-// the peer is heard again, and those that were dialled meanwhile do not replace it.
+// TestSilenceThatEnds stops a link for a moment. The connection that falls silent is kept when the
+// peer is heard again. Those that were dialled meanwhile do not replace it.
 func TestSilenceThatEnds(t *testing.T) {
+	t.Parallel()
 	all, proxies := relaying(t, 2, nil)
 	p := proxies[[2]int32{1, 2}]
-	p.hole()
-	eventually(t, 5*time.Second, "another connection is under way", func() bool { p.mu.Lock(); defer p.mu.Unlock(); return len(p.conns) > 4 })
-	p.heal()
+	p.Silence()
+	eventually(t, 5*time.Second, "another connection is under way", func() bool { return p.Connections() > 2 })
+	p.Heal()
 	for range 20 {
 		if _, err := all[1].Call(t.Context(), 2, 1, nil); err != nil {
 			t.Error(err)

@@ -75,10 +75,11 @@ func appendTo2(t *testing.T, from *Mux, req raft.AppendEntriesRequest) (resp raf
 	return resp
 }
 
-// TestVoteIsKept: a heartbeat that is taken beside Raft's main loop makes a candidate a
-// follower again, in the old leader's term, while that loop votes in the next one. What
-// that leader sends afterwards must not be accepted.
+// TestVoteIsKept: a heartbeat that is taken beside Raft's main loop makes a candidate a follower
+// again, in the old leader's term. Meanwhile that loop votes in the next one. What that leader
+// sends afterwards must not be accepted.
 func TestVoteIsKept(t *testing.T) {
+	t.Parallel()
 	all, r, store := played(t, &machine{})
 	beat := func() { appendTo2(t, all[1], raft.AppendEntriesRequest{Term: 5}) }
 	beat()
@@ -110,9 +111,9 @@ func TestVoteIsKept(t *testing.T) {
 	}
 }
 
-// TestStaleTailIsNotCommitted: node 2 led term 2 and has an entry that nobody else got.
-// Its successor, whose replication reads the log's end before the commit index, sends
-// nothing of entry 3 yet but says that it is committed: its own.
+// TestStaleTailIsNotCommitted: node 2 led term 2 and has an entry that nobody else got. Its
+// successor's replication reads the log's end before the commit index. So it sends nothing of entry
+// 3 yet, but says that it is committed: its own.
 func TestStaleTailIsNotCommitted(t *testing.T) {
 	applied := make(chan string, 10)
 	all, _, _ := played(t, &machine{applied: func(l *raft.Log) { applied <- string(l.Data) }},

@@ -48,12 +48,14 @@ func encrypted(m *Mux, peer int32) bool {
 // TestPeersSpeakTLS connects three nodes in each state in which they are while TLS is rolled out. Each reaches both others,
 // also through the third, and what both ends can encrypt is encrypted.
 func TestPeersSpeakTLS(t *testing.T) {
+	t.Parallel()
 	ca := certstest.NewCA(t)
 	for _, when := range [][3]string{
 		{"off", "off", "allow"}, {"allow", "off", "off"}, {"allow", "allow", "off"}, {"allow", "allow", "allow"},
 		{"required", "allow", "allow"}, {"allow", "required", "required"}, {"required", "required", "required"},
 	} {
 		t.Run(fmt.Sprint(when), func(t *testing.T) {
+			t.Parallel()
 			all, proxies := relaying(t, 3, func(c *Config) { c.TLS = speaks(t, ca, c.LocalID, when[c.LocalID-1]) })
 			for id, m := range all {
 				for other := range all {
@@ -74,7 +76,7 @@ func TestPeersSpeakTLS(t *testing.T) {
 			if err := call(); err != nil {
 				t.Error(err)
 			}
-			proxies[[2]int32{1, 2}].sever()
+			proxies[[2]int32{1, 2}].Sever()
 			goesThrough(t, all[1], 2, 3)
 			if err := call(); err != nil {
 				t.Errorf("through node 3: %v", err)
@@ -82,7 +84,7 @@ func TestPeersSpeakTLS(t *testing.T) {
 			if want := when[0] != "off" && when[1] != "off"; encrypted(all[1], 2) != want {
 				t.Errorf("through node 3: encrypted is %v", !want)
 			}
-			proxies[[2]int32{1, 2}].heal()
+			proxies[[2]int32{1, 2}].Heal()
 			goesThrough(t, all[1], 2, 0)
 		})
 	}

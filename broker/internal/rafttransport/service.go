@@ -22,10 +22,10 @@ const maxCall = MaxFrame - smallFrame
 
 var errTooManyCalls = errors.New("too many calls at a time")
 
-// Call asks a service on peer and waits for its answer or the end of ctx. It
-// does not wait for a connection. peer may be the local node. The errors are
-// RemoteError (the handler's own, or there is none), ErrUnreachable, ErrClosed
-// and ctx's; after all but the first two the handler may still run.
+// Call asks a service on peer and waits for its answer or the end of ctx. It does not wait for a
+// connection. peer may be the local node. The errors are RemoteError (the handler's own, or there
+// is none), ErrUnreachable, ErrClosed and ctx's. After all but the first two the handler may still
+// run.
 func (m *Mux) Call(ctx context.Context, peer int32, service byte, req []byte) ([]byte, error) {
 	if len(req) > maxCall {
 		return nil, fmt.Errorf("call to node %d: request of %d bytes, at most %d are allowed", peer, len(req), maxCall)

@@ -18,6 +18,8 @@ const (
 	ServiceKafkaFrom    = 12 // ServiceKafka with who has sent the request: node/forward.go
 	ServiceFull         = 11 // a replica whose disk is full tells its leader: shard/room.go
 	ServiceApplied      = 13 // whether a replica has applied an entry: shard/tombstones.go
+	ServiceRun          = 14 // records that are damaged where they are asked for: shard/mend.go
+	ServiceEntry        = 15 // an entry that is damaged where it is asked for: shard/mendentry.go
 	ServiceTransactions = 20 // coordinators of transactions and leaders of shards: api/transactions.go
 )
 

@@ -83,12 +83,11 @@ func (t *ShardTransport) isClosed() bool {
 // first. While it does not, it neither gets votes nor gives any.
 func (t *ShardTransport) SetVoting(on bool) { t.noVotes.Store(!on) }
 
-// SyncBefore is for a log that takes entries before they are on the disk: sync
-// returns when everything up to an index is. It is called before a follower says
-// that it has entries, and before a leader hears that a follower has them. As every
-// majority has a follower in it, what Raft takes for committed is then on a
-// majority's disks, the leader's among them; and no sync waits for another node's.
-// To be called before Raft starts, for groups of two and more.
+// SyncBefore is for a log that takes entries before they are on the disk: sync returns when
+// everything up to an index is. It is called before a follower says that it has entries, and before
+// a leader hears that a follower has them. Every majority has a follower in it. So what Raft takes
+// for committed is then on a majority's disks, the leader's among them, and no sync waits for
+// another node's. To be called before Raft starts, for groups of two and more.
 func (t *ShardTransport) SyncBefore(sync func(index uint64) error) { t.sync = sync }
 
 // stored waits until the entries of a request that has succeeded are on this node's
@@ -166,8 +165,8 @@ func (t *ShardTransport) noConnection(l *link) error {
 // startAppend sends a request, in as many parts as its size asks for.
 func (t *ShardTransport) startAppend(cl *client, typ frameType, timeout time.Duration, args *raft.AppendEntriesRequest) ([]*call, error) {
 	if n := len(args.Entries); n > 0 && args.Entries[n-1].Term > args.Term {
-		// Raft goes on sending for a moment when it does not lead any more, and what it
-		// finds in the log by then is of its successor.
+		// Raft goes on sending for a moment when it does not lead any more. What it finds in the
+		// log by then is of its successor.
 		return nil, fmt.Errorf("shard %d: a leader of term %d sends entries of term %d", t.id, args.Term, args.Entries[n-1].Term)
 	}
 	if i := slices.IndexFunc(args.Entries, func(e *raft.Log) bool { return e.Type > raft.LogConfiguration }); i >= 0 {

@@ -208,9 +208,10 @@ func TestStuckShardTimesOutAlone(t *testing.T) {
 // TestAppendWaitsForLink: an AppendEntries to a peer that is down leaves when it
 // comes up, and Close ends the waiting; a heartbeat fails at once.
 func TestAppendWaitsForLink(t *testing.T) {
+	t.Parallel()
 	all, proxies := muxes(t, 2, func(c *Config) { c.LinkWait = time.Minute })
 	p := proxies[[2]int32{1, 2}]
-	p.hole()
+	p.Silence()
 	a, b := running(t, all[1]), running(t, all[2])
 	playRaft(t, b.Shard(1), accept)
 	id, addr := serverAddr(2)
@@ -231,7 +232,7 @@ func TestAppendWaitsForLink(t *testing.T) {
 	if err := <-closing; !errors.Is(err, ErrClosed) {
 		t.Errorf("a shard closed while waiting: %v", err)
 	}
-	p.heal()
+	p.Heal()
 	if err := <-done; err != nil {
 		t.Errorf("after healing: %v", err)
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A snapshot travels over the bulk connection in chunks, among other frames.
-// The receiver acknowledges a chunk when Raft has read it, and the sender keeps
-// at most snapshotWindow chunks unacknowledged: so neither side holds more than
-// a window's worth, and other shards wait for a few chunks at most.
+// A snapshot travels over the bulk connection in chunks, among other frames. The receiver
+// acknowledges a chunk when Raft has read it, and the sender keeps at most snapshotWindow chunks
+// unacknowledged. So neither side holds more than a window's worth, and other shards wait for a few
+// chunks at most.
 
 // InstallSnapshot implements raft.Transport. It has no time limit as long as
 // the receiver takes a chunk every SnapshotStall, and restores what it got

@@ -93,6 +93,7 @@ func TestSnapshotLetsOthersPass(t *testing.T) {
 }
 
 func TestSnapshotFailures(t *testing.T) {
+	t.Parallel()
 	a, b := pair(t, func(c *Config) { c.SnapshotStall, c.SnapshotFinish = 600*time.Millisecond, 600*time.Millisecond })
 	id, addr := serverAddr(2)
 	const size = 5 * snapshotWindow * snapshotChunk
@@ -139,6 +140,7 @@ func TestSnapshotFailures(t *testing.T) {
 		t.Errorf("the connections did not survive: %d were made", c)
 	}
 	playRaft(t, b.Shard(1), restore(make(chan [32]byte, 1)))
+	a.cfg.SnapshotStall, a.cfg.SnapshotFinish = time.Minute, time.Minute // nothing hangs now, and the machine may be busy
 	if err := a.Shard(1).InstallSnapshot(id, addr, &raft.InstallSnapshotRequest{Term: 1, Size: size}, new(raft.InstallSnapshotResponse), bytes.NewReader(make([]byte, size))); err != nil {
 		t.Errorf("a snapshot after the failures: %v", err)
 	}

@@ -43,9 +43,9 @@ func (l *link) askFor(nc net.Conn, via *peer) error {
 	return nil
 }
 
-// reached returns the protocol version of a connection of this node's own to p on which
-// something was heard a moment ago; 0 if there is none. One that goes through another node
-// does not count.
+// reached returns the protocol version of a connection of this node's own to p on which something
+// was heard a moment ago. It is 0 if there is none. One that goes through another node does not
+// count.
 func (p *peer) reached() (version uint16) {
 	for _, l := range p.links {
 		if cl := l.get(); cl != nil && cl.via == nil && cl.silent() < 2*l.mux.cfg.PingInterval {

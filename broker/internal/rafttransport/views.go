@@ -35,9 +35,9 @@ type leaderSeen struct {
 	term, commit uint64
 }
 
-// observe notes a request as it arrives. Nobody but the leader of a term sends
-// AppendEntries in it, so the newest term is right even if Raft refuses the
-// entries; an old leader's commit index is true as well.
+// observe notes a request as it arrives. Nobody but the leader of a term sends AppendEntries in it,
+// so the newest term is right even if Raft refuses the entries. An old leader's commit index is
+// true as well.
 func (l *leaderState) observe(from int32, req *raft.AppendEntriesRequest) {
 	if s := l.seen.Load(); s != nil && req.Term <= s.term && req.LeaderCommitIndex <= s.commit {
 		return
@@ -77,10 +77,10 @@ func (t *ShardTransport) Leader() LeaderView {
 	return v
 }
 
-// Follower returns the highest index that the peer has acknowledged to this
-// node in the newest term in which this node sent it AppendEntries, and when it
-// last answered in that term; 0 and the zero time if it has not. A peer that says
-// that its log is shorter, since its disk was emptied, has less. It takes no lock.
+// Follower returns the highest index that the peer has acknowledged to this node, and when it last
+// answered. Both are of the newest term in which this node sent it AppendEntries. They are 0 and
+// the zero time if it has not answered in that. A peer that says that its log is shorter, since its
+// disk was emptied, has less. It takes no lock.
 func (t *ShardTransport) Follower(peer int32) (match uint64, lastContact time.Time) {
 	p := t.followers[peer]
 	if p == nil {

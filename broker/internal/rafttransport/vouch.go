@@ -6,8 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// vouch is what mutant.ThirdIsLeader does: it gives Raft a heartbeat of each shard's leader while
-// any node is heard that would relay to it, and takes the leader for connected. An ordinary build
+// vouch is what mutant.ThirdIsLeader does. While any node is heard that would relay to a shard's
+// leader, it gives Raft heartbeats of that leader, and takes it for connected. An ordinary build
 // does not contain it.
 func (m *Mux) vouch(now int64) {
 	m.mu.RLock()

@@ -11,11 +11,11 @@ import (
 var errMoved = errors.New("replaced by a connection on another path")
 
 const (
-	// relayAfter is how long the direct path must have failed before a node goes through
-	// another one: a connection that was reset is mostly there again by then.
+	// relayAfter is how long the direct path must have failed before a node goes through another
+	// one. A connection that was reset is mostly there again by then.
 	relayAfter = 250 * time.Millisecond
-	// headStart is by how much the direct path is tried sooner than others, however long it
-	// has failed: a peer that was restarted is there for all at the same time.
+	// headStart is by how much the direct path is tried sooner than others, however long it has
+	// failed. A peer that was restarted is there for all at the same time.
 	headStart = 50 * time.Millisecond
 	// askAgain is the pause before other nodes are asked once more while the direct path is
 	// still being tried.
@@ -37,9 +37,9 @@ func (l *link) patience() time.Duration {
 	return max(0, relayAfter-time.Duration(l.mux.nanos()-l.heard))
 }
 
-// watch looks for a better connection than cl: for any when cl has fallen silent, and for a
-// direct one while cl goes through another node. It returns the one that has taken cl's place,
-// or nil when ctx ends.
+// watch looks for a better connection than cl. That is any when cl has fallen silent, and a direct
+// one while cl goes through another node. It returns the one that has taken cl's place, or nil when
+// ctx ends.
 func (l *link) watch(ctx context.Context, cl *client) *client {
 	pause := l.mux.cfg.RedialMax << min(l.relapses, 7)
 	longest := max(pause, returnMax)

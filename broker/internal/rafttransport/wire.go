@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// writeBatch bounds what one writev takes, in bytes, and writeTimeout what
-	// one batch may take: a peer that reads more slowly than writeBatch in
-	// writeTimeout (some 35 KB/s) is given up.
+	// writeBatch bounds what one writev takes, in bytes, and writeTimeout what one batch may take.
+	// A peer that reads more slowly than writeBatch in writeTimeout (some 35 KB/s) is given up.
 	writeBatch   = 1 << 20
 	writeTimeout = 30 * time.Second
 	// readBuffer is small so that payloads are read into place, not copied.
@@ -121,11 +120,10 @@ func (w *wire) readFrame() (header, []byte, error) {
 	return h, body, nil
 }
 
-// send writes or queues a frame and returns the position in the stream at which
-// it ends. It never blocks: what is queued is bounded by what callers have in
-// flight. Most frames are small and nothing is before them; to write these at
-// once spares the writer's waking up, which costs more than the write: on an
-// idle node that is most of what there is to do, and on a busy one it is on the
+// send writes or queues a frame and returns the position in the stream at which it ends. It never
+// blocks: what is queued is bounded by what callers have in flight. Most frames are small and
+// nothing is before them. To write these at once spares the writer's waking up, which costs more
+// than the write. On an idle node that is most of what there is to do. On a busy one it is on the
 // way of every commit.
 func (w *wire) send(frame []byte, tail []chunk, h header) uint64 {
 	size := seal(frame, h, tail)

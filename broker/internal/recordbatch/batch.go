@@ -52,10 +52,9 @@ const (
 // idempotent.
 const NoProducerID int64 = -1
 
-// Batch is a view over the bytes of exactly one batch of format version 2.
-// The accessors need at least HeaderLen bytes, which every Batch returned by
-// Next has; they believe what the header says, so a batch from a client goes
-// through Validate first.
+// Batch is a view over the bytes of exactly one batch of format version 2. The accessors need at
+// least HeaderLen bytes, which every Batch returned by Next has. They believe what the header says,
+// so a batch from a client goes through Validate first.
 type Batch []byte
 
 // BaseOffset is the offset of the batch's first record.
@@ -146,9 +145,9 @@ func (b Batch) SetMaxTimestamp(ts int64) { b.restamp(b.Attributes(), ts) }
 // right afterwards if it was right before.
 func (b Batch) SetLogAppendTime(ts int64) { b.restamp(b.Attributes()|logAppendTime, ts) }
 
-// restamp changes two fields and derives the new CRC from the old one, without reading the
-// records. A CRC is linear: what the change does to that of the bytes up to timesEnd, moved
-// past the rest of the batch, is what it does to the whole.
+// restamp changes two fields and derives the new CRC from the old one, without reading the records.
+// A CRC is linear. So the change to the CRC of the bytes up to timesEnd, moved past the rest of the
+// batch, is the change to the whole.
 func (b Batch) restamp(attributes int16, maxTimestamp int64) {
 	old := checksum.Of(b[crcStart:timesEnd])
 	binary.BigEndian.PutUint16(b[posAttributes:], uint16(attributes))

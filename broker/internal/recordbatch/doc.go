@@ -1,9 +1,9 @@
-// Package recordbatch looks at Kafka's record batches, format version 2,
-// without ever taking one apart: a batch is the unit in which records are
-// validated, replicated, stored and served, and its bytes are the producer's.
+// Package recordbatch looks at Kafka's record batches, format version 2, without ever taking one
+// apart. A batch is the unit in which records are validated, replicated, stored and served. Its
+// bytes are the producer's.
 //
-// Start at Batch, a view over the bytes of exactly one batch; Next cuts a run
-// of batches into them, and Validate decides whether one may enter a log.
+// Start at Batch, a view over the bytes of exactly one batch. Next cuts a run of batches into them,
+// and Validate decides whether one may enter a log.
 //
 // A batch begins with a header of 61 bytes, all integers big-endian:
 //
@@ -23,10 +23,10 @@
 //	57  4  number of records
 //	61     the records, compressed as a whole by the codec
 //
-// The two fields that every broker writes over lie outside the CRC. So a batch is stored and
-// served with the checksum that its producer computed: whoever receives it can prove that not
-// one byte was changed on the way. Where the broker sets the timestamps, it changes attributes
-// and max timestamp as well, and derives the new CRC from the producer's.
+// The two fields that every broker writes over lie outside the CRC. So a batch is stored and served
+// with the checksum that its producer computed. Whoever receives it can prove that not one byte was
+// changed on the way. Where the broker sets the timestamps, it changes attributes and max timestamp
+// as well, and derives the new CRC from the producer's.
 //
 // Source: https://kafka.apache.org/documentation/#recordbatch and KIP-98.
 package recordbatch

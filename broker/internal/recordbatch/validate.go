@@ -12,9 +12,8 @@ import (
 // ErrShort says that the bytes end inside a batch.
 var ErrShort = errors.New("bytes end inside a record batch")
 
-// minLength is the smallest value of the length field that a batch of any
-// format version can have: that of a message of version 0 without key and
-// value. Version 2 needs more, which Validate checks.
+// minLength is the smallest value of the length field that a batch of any format version can have.
+// A message of version 0 without key and value has it. Version 2 needs more, which Validate checks.
 const minLength = 14
 
 // castagnoli selects the polynomial for which hash/crc32 uses the processor's
@@ -26,11 +25,10 @@ func (b Batch) Damaged() bool { return len(b) < HeaderLen || b.CRC() != b.comput
 
 func (b Batch) computeCRC() uint32 { return crc32.Checksum(b[crcStart:], castagnoli) }
 
-// Next cuts the first batch off p, by its length field alone, and returns it
-// with what follows it. The batch is a view of p. The error is ErrShort when p
-// ends inside the batch, or wraps kerr.CorruptMessage when the length field
-// can be no batch's; a batch of an older format comes out with fewer than
-// HeaderLen bytes but at least 17, so its Magic can be read.
+// Next cuts the first batch off p, by its length field alone, and returns it with what follows it.
+// The batch is a view of p. The error is ErrShort when p ends inside the batch. It wraps
+// kerr.CorruptMessage when the length field can be no batch's. A batch of an older format comes out
+// with fewer than HeaderLen bytes but at least 17, so its Magic can be read.
 func Next(p []byte) (b Batch, rest []byte, err error) {
 	if len(p) < lengthEnd {
 		return nil, p, ErrShort

@@ -2,8 +2,8 @@
 
 package reuse
 
-// poison overwrites what is given back at once, so that whoever still looks at it
-// finds out: in tests under the race detector, and in builds for it (-tags poison).
+// poison overwrites what is given back at once, so that whoever still looks at it finds out. It
+// does so in tests under the race detector, and in builds for it (-tags poison).
 func poison(b []byte) {
 	b = b[:cap(b)]
 	b[0] = 0xdb

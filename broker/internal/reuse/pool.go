@@ -1,6 +1,6 @@
-// Package reuse keeps the memory of large frames between uses. New memory has to be
-// cleared, and what is thrown away makes the garbage collector run, which on a busy
-// machine costs more than the broker's own work.
+// Package reuse keeps the memory of large frames between uses. New memory has to be cleared, and
+// what is thrown away makes the garbage collector run. On a busy machine that costs more than the
+// broker's own work.
 //
 // Get returns memory, and Put takes it back. Memory with several users has a Ref: each user holds it,
 // and releases it when done, everywhere by these words. The last one gives the memory back. A user

@@ -5,9 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Ref is memory with several users. Put takes it back when all have released it;
-// if one never does, because nobody can tell when it is done, the garbage collector
-// has it, as any memory.
+// Ref is memory with several users. Put takes it back when all have released it. If one never does,
+// because nobody can tell when it is done, the garbage collector has it, as any memory.
 type Ref struct {
 	memory []byte
 	parts  [][]byte // by which a Lender finds it

@@ -22,7 +22,7 @@ type situation struct {
 	epoch   int32 // this node's
 	lagging bool  // follower: too far behind
 	cutOff  bool  // follower: leader not heard for a lease
-	rebuild bool  // follower: it was emptied and has yet to get everything, so it may show values that compaction has removed
+	rebuild bool  // follower: it was emptied and has yet to get everything. Where its log ends says nothing, and it may show values that compaction has removed
 	heard   int32 // follower: who may lead when it is cut off, see Router.guess; -1 where there is no other replica
 
 	overdue bool // follower: it would have what the client has read elsewhere by now
@@ -76,7 +76,7 @@ func doRefuseNaming(err *kerr.Error) Decision {
 // decideSure is decide, unless only a confirmed replica may give that answer. For linearizable reads
 // that is any answer that depends on the log's end. For everyone it is that an offset lies beyond it.
 // A leader that was succeeded may not know that yet, and lack what its client has read elsewhere. Then
-// the client would begin anew at one end of the log.
+// the client would begin again at one end of the log.
 func decideSure(s situation) Decision {
 	d := decide(s)
 	switch {
@@ -126,11 +126,11 @@ func decideLocal(s situation) Decision {
 	case s.offset < s.logStart:
 		return doRefuse(kerr.OffsetOutOfRange)
 	case s.rebuild:
-		return doPark
+		return doRefuse(kerr.NotLeaderForPartition) // an empty answer would say that the log ends here
 	case s.offset < s.readable():
 		return doServe
 	case s.sure && s.offset > s.highWatermark:
-		return doRefuse(kerr.OffsetOutOfRange) // of a topic that was made anew, say: else the client would skip what comes below
+		return doRefuse(kerr.OffsetOutOfRange) // of a topic that was made again, say: else the client would skip what comes below
 	default:
 		return doPark
 	}
@@ -175,21 +175,23 @@ func decideFollower(s situation) Decision {
 	switch {
 	case (s.lagging || s.rebuild) && !s.cutOff && s.leader >= 0:
 		return doRedirect(s.leader)
+	case s.rebuild && s.heard >= 0:
+		return doRedirect(s.heard)
 	case s.rebuild:
-		return doPark
+		return doRefuse(kerr.NotLeaderForPartition)
 	case s.offset < s.readable():
 		return doServe
 	case s.cutOff && s.cutOffEmpty:
 		return doPark
 	case s.cutOff && s.heard >= 0:
-		// An error would be truer, but clients that were sent here come back in spite of it:
-		// kafka-python 3 and librdkafka 2.0 for as long as they believe in this preferred replica,
-		// five minutes.
+		// An error would be truer, but clients that were sent here come back in spite of it.
+		// kafka-python 3 and librdkafka 2.0 do so for as long as they believe in this preferred
+		// replica, five minutes.
 		return doRedirect(s.heard)
 	case s.cutOff:
 		return doRefuse(kerr.NotLeaderForPartition)
 	case s.overdue && s.offset > s.highWatermark && s.leader >= 0:
-		return doRedirect(s.leader) // who can say whether there is such an offset: the topic may have been made anew
+		return doRedirect(s.leader) // who can say whether there is such an offset: the topic may have been made again
 	default:
 		return doPark // also above the high watermark: others are ahead, and a reset would be wrong
 	}

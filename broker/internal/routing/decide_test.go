@@ -95,9 +95,11 @@ func TestDecide(t *testing.T) {
 		{"follower; lagging, leader unknown, offset below HW", follower(lagging, noLeader), doServe},
 
 		{"follower; being rebuilt, offset below HW", follower(rebuild), doRedirect(other)},
-		{"follower; being rebuilt, leader unknown", follower(rebuild, noLeader), doPark},
-		{"follower; being rebuilt, cut off", follower(rebuild, cutOff), doPark},
-		{"local-read listener; being rebuilt, offset below HW", follower(local, rebuild), doPark},
+		{"follower; being rebuilt, leader unknown", follower(rebuild, noLeader), notLeader},
+		{"follower; being rebuilt, cut off", follower(rebuild, cutOff), notLeader},
+		{"follower; being rebuilt, cut off, who led last is known", follower(rebuild, cutOff, heard), doRedirect(other)},
+		{"local-read listener; being rebuilt, offset below HW", follower(local, rebuild), notLeader},
+		{"local-read listener; being rebuilt, offset above HW", follower(local, rebuild, at(200)), notLeader},
 
 		{"follower; cut off, offset at HW", follower(cutOff, at(100)), notLeader},
 		{"follower; cut off, offset above HW", follower(cutOff, at(200)), notLeader},

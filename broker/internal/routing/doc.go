@@ -3,8 +3,7 @@
 //
 // Its one door is Router. Route answers for one partition of a Fetch: send records, wait, send the
 // client to another replica, or refuse. What else clients are told of leaders and followers, as in
-// metadata, comes from the same Router, so that a client is never sent where the next answer sends
-// it back from.
+// metadata, comes from the same Router. So no client is sent to a node that sends it back.
 //
 // Read router.go first, then decide.go, the table of answers. replicas.go says what it means to be
 // behind; followers.go chooses the follower for a consumer, and visits.go remembers what became of

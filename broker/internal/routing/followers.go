@@ -26,7 +26,7 @@ func (r *Router) follower(q *Request, p *Read, now time.Time) int32 {
 
 // choose returns a follower that is alive, in the client's rack, close behind, and holds the offset
 // or is about to; -1 for none. A client that got on at the follower it was sent to before is sent
-// there again, for it would start anew elsewhere. Else it is the one with the least load, and one
+// there again, for it would start again elsewhere. Else it is the one with the least load, and one
 // that has just been no good only if there is no other.
 func (r *Router) choose(q *Request, p *Read, now time.Time) int32 {
 	q.Visits.comesBack(&q.Client, &r.closed, p.Key, p.Offset, now)
@@ -68,8 +68,8 @@ func inRack(brokers []controller.Broker, node int32, c *Client) bool {
 	})
 }
 
-// loadHalfLife is after how long a consumer that was sent to a follower counts
-// half: clients ask again where to read after five minutes, most of them.
+// loadHalfLife is after how long a consumer that was sent to a follower counts half. Most clients
+// ask again where to read after five minutes.
 const loadHalfLife = 5 * time.Minute
 
 // load is how much this leader has lately given each follower to do. Old

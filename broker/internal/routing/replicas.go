@@ -45,9 +45,8 @@ type switches struct {
 	on map[uint32]time.Time // those that are
 }
 
-// set turns a shard's switch on when it is too far behind, and off when it has
-// been on for a while and is below the restored share. It returns whether it is
-// on.
+// set turns a shard's switch on when it is too far behind. It turns it off when it has been on for
+// a while and is below the restored share. It returns whether it is on.
 func (s *switches) set(id uint32, now time.Time, tooFar func(share float64) bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,8 +62,8 @@ func (s *switches) set(id uint32, now time.Time, tooFar func(share float64) bool
 	return on
 }
 
-// followerLags reports whether a follower of this leader has lost all its
-// connections, is unheard for a lease, or behind by more than share of the limits.
+// followerLags reports whether a follower of this leader is behind by more than share of the
+// limits. It also is when it has lost all its connections, or is unheard for a lease.
 func (r *Router) followerLags(f shard.Progress, st shard.Status, now time.Time, share float64) bool {
 	// A process that ends takes its connections along: that is known at once.
 	if f.Lost > 0 || now.Sub(f.LastContact) > r.Config.Lease {
@@ -77,7 +76,7 @@ func (r *Router) followerLags(f shard.Progress, st shard.Status, now time.Time, 
 	return r.tooFar(entries, f.LagSince, now, share)
 }
 
-// Behind lists the replicas of a shard that are not in sync, as far as this node knows: a leader
+// Behind lists the replicas of a shard that are not in sync, as far as this node knows. A leader
 // knows of all, a follower only of itself.
 func (r *Router) Behind(of Replica, st shard.Status) []int32 {
 	now := time.Now()
@@ -103,10 +102,10 @@ func (r *Router) tooFar(entries uint64, since, now time.Time, share float64) boo
 	return !since.IsZero() && now.Sub(since) > time.Duration(share*float64(r.Config.LagMaxTime))
 }
 
-// BrokersToTell are the cluster's, Alive as clients are to be told. To the controller a broker
-// is dead that this node has not heard for a lease. But a leader that was lost then, and
-// in whose place the others have elected nobody, is alive to them: it is this node alone
-// that does not hear it.
+// BrokersToTell are the cluster's, Alive as clients are to be told. To the controller a broker is
+// dead that this node has not heard for a lease. But a leader that was lost then, and in whose
+// place the others have elected nobody, is alive to them. It is this node alone that does not hear
+// it.
 func (r *Router) BrokersToTell() []controller.Broker {
 	all := slices.Clone(r.Brokers())
 	now := time.Now()

@@ -136,7 +136,7 @@ func (r *Router) ofShard(q *Request, of Replica, st shard.Status, now time.Time)
 		readsOn:     r.Config.FetchFromFollower,
 		cutOffEmpty: r.Config.CutOffEmpty,
 		leading:     st.Role == shard.Leader, ready: st.Ready, leader: st.Leader, epoch: st.Epoch,
-		lagging: r.lagging(of, st, now), cutOff: r.CutOff(st, now), rebuild: st.Rebuilding, heard: r.guess(of.Replicas(), st),
+		lagging: r.lagging(of, st, now), cutOff: r.CutOff(st, now), rebuild: st.Incomplete(), heard: r.guess(of.Replicas(), st),
 		clientEpoch: -1,
 		epochWaited: !now.Before(q.Deadline) || now.Sub(q.Began) >= EpochPatience,
 		better:      -1,

@@ -27,10 +27,9 @@ const (
 	// partition, whatever comes of it. It is above what a client reaches that
 	// comes back after each answer by design, and gets on.
 	MaxLeaving = 100
-	// OnItsWay is how long a follower may lack a consumer's offset and still be
-	// taken to have it soon. Under load one always lacks what a round trip
-	// takes, and a consumer that the leader serves meanwhile is ahead of it for
-	// as long as the load lasts.
+	// OnItsWay is how long a follower may lack a consumer's offset and still be taken to have it
+	// soon. Under load one always lacks what a round trip takes. A consumer that the leader serves
+	// meanwhile is ahead of it for as long as the load lasts.
 	OnItsWay = 500 * time.Millisecond
 )
 
@@ -83,9 +82,8 @@ func (v *visit) judge(offset, highWatermark int64, now time.Time) {
 	}
 }
 
-// mayLeave reports whether the client, which asks for an offset of k, may be
-// sent to a follower; and to which it was sent last, -1 for none, and whether
-// that was good.
+// mayLeave reports whether the client, which asks for an offset of k, may be sent to a follower. It
+// also returns to which it was sent last, -1 for none, and whether that was good.
 func (c *Visits) mayLeave(k partition.Key, offset, highWatermark int64, now time.Time) (ok bool, last int32, good bool) {
 	if c == nil {
 		return true, -1, false

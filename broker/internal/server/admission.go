@@ -16,8 +16,8 @@ const (
 	unpacked = 16
 	// leastUnpacked is what every request may take beside its frame, in bytes, however little memory there is.
 	leastUnpacked = 2 << 20
-	// answered is how many times as much memory its answer may take as the unpacked request: a Metadata
-	// request for 123,000 topics that there are not takes 8 MB and has a node need 80.
+	// answered is how many times as much memory its answer may take as the unpacked request. A
+	// Metadata request for 123,000 topics that there are not takes 8 MB and has a node need 80.
 	answered = 10
 	// stalledAfter is for how long a client may send nothing in the middle of a request that has been
 	// admitted: others wait for its memory.

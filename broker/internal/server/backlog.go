@@ -13,8 +13,8 @@ const (
 	// maxPending bounds the requests of one connection that are started and
 	// not answered. Clients keep 1 to 5 in flight unless told otherwise.
 	maxPending = 64
-	// maxHeld is from how many bytes of such requests on no more is read: each may keep
-	// its frame until it is answered, and so may those behind one that waits long.
+	// maxHeld is from how many bytes of such requests on no more is read. Each may keep its frame
+	// until it is answered, and so may those behind one that waits long.
 	maxHeld = 32 << 20
 )
 

@@ -49,18 +49,26 @@ type conn struct {
 	memory  *api.Conn
 	session session
 
+	stranger bool // the node does not know the client yet: see strangers.go
+
 	restUntil atomic.Int64  // when the reader may go on, by the server's rates; 0: now. See throttle.go
+	untold    atomic.Bool   // the client is not told that it has to wait. See throttle.go
 	encoding  time.Duration // what the encoding of answers took that was not counted yet; the writer's
 
 	client api.Client      // of the newest request
 	ctx    context.Context // life.parked with client
 }
 
-func newConn(s *Server, life *lifetimes, on listener, nc net.Conn) *conn {
+// hostOf returns the address that a connection comes from, without its port.
+func hostOf(nc net.Conn) string {
 	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
 	if err != nil {
-		host = nc.RemoteAddr().String()
+		return nc.RemoteAddr().String()
 	}
+	return host
+}
+
+func newConn(s *Server, life *lifetimes, on listener, nc net.Conn, host string) *conn {
 	if on.tls != nil {
 		nc = tls.Server(nc, on.tls)
 	}
@@ -81,11 +89,15 @@ func (c *conn) run() {
 	stop := context.AfterFunc(c.life.gone, func() { c.nc.Close() })
 	defer stop()
 
+	defer c.met(false)
 	err := c.handshake()
 	if err == nil {
 		err = c.identify()
 	}
 	if err == nil {
+		if c.session.open && c.life.gone.Err() == nil {
+			c.met(true)
+		}
 		err = c.read()
 	}
 	if err != nil {
@@ -161,11 +173,19 @@ func (c *conn) start(req *api.Request) (api.Wait, error) {
 	if c.on.sasl && ofLogin(req.Key) && req.Body != nil && req.Supported() {
 		return c.session.answer(req)
 	}
+	if !c.on.sasl && ofLogin(req.Key) {
+		c.complain(wrongSettings{why: fmt.Sprintf("a client logs in to listener %s, which is %s and asks nobody to: check its security.protocol", c.on.name, c.on.protocol)})
+	}
 	wait, err := c.server.API.Start(c.ctx, req)
 	if errors.Is(err, api.ErrNotCurrent) { // many clients may come at once, and again
 		err = wrongSettings{why: err.Error()}
 	}
 	return wait, err
+}
+
+// complain logs what is wrong with a client whose connection goes on.
+func (c *conn) complain(err wrongSettings) {
+	c.server.Log.Log(c.life.gone, c.server.levelOf(err, c.host), err.Error(), "listener", c.on.kind.String(), "host", c.host, "client", c.client.ID)
 }
 
 // readError decides what the end of reading means.

@@ -27,15 +27,15 @@
 //	8  4  correlation id, which the response begins with
 //	12    client id, tags (from the API's first flexible version), body
 //
-// A length out of range is refused before anything is read or allocated for
-// it, one above config.MaxOtherRequestBytes once it is seen that the API is not Produce. A frame
-// that cannot be decoded, an API key nobody serves and a version in which the
-// protocol has no room for an error close the connection they came on, after the
-// answers to earlier requests, with one log line.
+// A length out of range is refused before anything is read or allocated for it. One above
+// config.MaxOtherRequestBytes is refused once it is seen that the API is not Produce. Some requests
+// close their connection, after the answers to earlier ones, with one log line. Such are a frame
+// that cannot be decoded, an unknown API key, and a version in which the protocol has no room for
+// an error.
 //
 // # Stopping
 //
-// When the context of Run ends, nothing is accepted or read any more; handlers
-// see their ctx end, so parked requests are answered at once, and answers that
-// are still being waited for (commits) have drainTime to get out.
+// When the context of Run ends, nothing is accepted or read any more. Handlers see their ctx end,
+// so parked requests are answered at once. Answers that are still being waited for (commits) have
+// drainTime to get out.
 package server

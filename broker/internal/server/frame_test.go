@@ -22,14 +22,12 @@ func frameOf(r io.Reader, limit int32) ([]byte, error) {
 // TestReadFrameOfAnySize reads frames into memory that others have used, and that
 // grows while they arrive.
 func TestReadFrameOfAnySize(t *testing.T) {
-	var kept [][]byte
-	var want [][]byte
+	random := rand.NewChaCha8([32]byte{})
+	var kept, want [][]byte
 	for _, n := range []int{8, 100, 8191, 8192, 8193, 1 << 20, 1<<20 + 1, 3<<20 + 7, 9 << 20} {
 		for round := range 3 {
 			body := make([]byte, n)
-			for i := range body {
-				body[i] = byte(rand.Uint32())
-			}
+			random.Read(body)
 			clear(body[:2]) // Produce: others are not as long
 			stream := append(binary.BigEndian.AppendUint32(nil, uint32(n)), body...)
 			frame, err := frameOf(iotest.HalfReader(bytes.NewReader(stream)), 10<<20)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -36,7 +35,7 @@ const (
 // Users is who may log in by a password; controller.Controller does.
 type Users interface {
 	Credential(user string, m login.Mechanism) login.Credential
-	User(name string) *controller.User // nil when there is none
+	User(name string) *controller.User // nil when there is none; another one after each change of it
 	FirstUser() string
 	Current() bool
 	AwaitCurrent(ctx context.Context)
@@ -61,8 +60,8 @@ type session struct {
 
 	// Of the login that goes on.
 	by     login.Mechanism
-	dialog login.Dialog // nil: there is none
-	judged login.Credential
+	dialog login.Dialog     // nil: there is none
+	judged *controller.User // as it was when the login was judged; nil: there was none
 
 	failed error // why the connection ends after what was answered
 
@@ -184,8 +183,8 @@ func (s *session) lookup(ctx context.Context, user string, m login.Mechanism) (l
 			return login.Credential{}, errBehind
 		}
 	}
-	s.judged = users.Credential(user, m)
-	return s.judged, nil
+	s.judged = users.User(user)
+	return users.Credential(user, m), nil
 }
 
 // superUser reports whether a user may log in to a node that does not know all ACLs yet, as none is about him.
@@ -215,6 +214,7 @@ func (s *session) proceed(body *kmsg.SASLAuthenticateRequest) (kmsg.Response, *k
 	}
 	if err != nil {
 		if s.failed = s.refusal(ctx, err); s.failed == nil {
+			s.conn.met(true) // it is no guess
 			return nil, nil, unjudged(err)
 		}
 		return fail(kerr.SaslAuthenticationFailed, "Authentication failed: "+err.Error())
@@ -254,6 +254,7 @@ func (s *session) enter() error {
 		}
 	}
 	s.open, s.principal, s.mechanism, s.dialog = true, principal, s.by, nil
+	s.conn.met(true)
 	return nil
 }
 
@@ -279,7 +280,7 @@ func (s *session) refusal(ctx context.Context, err error) error {
 	if errors.Is(err, login.ErrMalformed) || errors.Is(err, errOther) || errors.Is(err, login.ErrRefused) && s.by == login.OAuthBearer {
 		return wrongSettings{why: fmt.Sprintf("a client cannot log in to listener %s", s.conn.on.name), cause: err}
 	}
-	if !errors.Is(err, login.ErrRefused) || !users.Current() || !reflect.DeepEqual(s.judged, users.Credential(name, s.by)) {
+	if !errors.Is(err, login.ErrRefused) || !users.Current() || s.judged != users.User(name) {
 		return nil
 	}
 	who := "there is no such user"

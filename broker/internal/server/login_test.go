@@ -45,6 +45,11 @@ func newUsers(t *testing.T, names ...string) *users {
 
 func (u *users) set(t *testing.T, name, password string, since uint64) {
 	t.Helper()
+	u.put(name, withPassword(t, password, since))
+}
+
+func withPassword(t *testing.T, password string, since uint64) *controller.User {
+	t.Helper()
 	user := &controller.User{Since: since, Credentials: map[login.Mechanism]login.Credential{}}
 	for _, m := range []login.Mechanism{login.SHA256, login.SHA512} {
 		c, err := login.NewCredential(m, password)
@@ -53,6 +58,10 @@ func (u *users) set(t *testing.T, name, password string, since uint64) {
 		}
 		user.Credentials[m] = c
 	}
+	return user
+}
+
+func (u *users) put(name string, user *controller.User) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.all[name] = user
@@ -171,6 +180,7 @@ func (c *client) logIn(m sasl.Mechanism) (*kmsg.SASLAuthenticateResponse, error)
 
 // TestLogin: a request runs as the user that has logged in. A wrong password and an unknown user get the same answer.
 func TestLogin(t *testing.T) {
+	t.Parallel()
 	all := newUsers(t, "alice")
 	r := asking(t, all)
 	var mu sync.Mutex
@@ -181,6 +191,7 @@ func TestLogin(t *testing.T) {
 		as = req.Principal
 		return func() kmsg.Response { return empty(req) }, nil
 	}
+	var refused []*client
 	for _, name := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512", "PLAIN"} {
 		c := r.dial(t, api.Normal)
 		if got, err := c.logIn(mechanism(name, "alice", "alice's password")); err != nil || got.ErrorCode != 0 || got.SessionLifetimeMillis != 0 {
@@ -204,8 +215,11 @@ func TestLogin(t *testing.T) {
 			if took := time.Since(began); took < refusalTime {
 				t.Errorf("%s as %s: refused after %v", name, who, took)
 			}
-			c.closed()
+			refused = append(refused, c)
 		}
+	}
+	for _, c := range refused { // each ends some time after its refusal
+		c.closed()
 	}
 	for _, want := range []string{`the password of user \"alice\" is wrong`, "there is no such user"} {
 		eventually(t, "the log says "+want, func() bool { return strings.Contains(r.log.String(), want) })
@@ -231,6 +245,7 @@ func TestRefusalIsHeard(t *testing.T) {
 
 // TestBeforeLogin: until a client has logged in, most requests end the connection unparsed, and so does time.
 func TestBeforeLogin(t *testing.T) {
+	t.Parallel()
 	all := newUsers(t, "alice")
 	for name, test := range map[string]struct {
 		frame []byte
@@ -281,6 +296,16 @@ func TestBeforeLogin(t *testing.T) {
 	c.closed()
 }
 
+// TestNeedlessLogin: who logs in where nobody asks is answered, and the log says so.
+func TestNeedlessLogin(t *testing.T) {
+	r := start(t)
+	if _, err := r.dial(t, api.Normal).ask(kmsg.NewPtrSASLHandshakeRequest()); err != nil {
+		t.Error(err)
+	}
+	const want = "a client logs in to listener PLAINTEXT, which is PLAINTEXT and asks nobody to"
+	eventually(t, "the log says "+want, func() bool { return strings.Contains(r.log.String(), want) })
+}
+
 // TestUnjudgedLogin: where a node may not know the newest password, it refuses nobody for good.
 func TestUnjudgedLogin(t *testing.T) {
 	all := newUsers(t, "alice", "admin")
@@ -302,7 +327,8 @@ func TestUnjudgedLogin(t *testing.T) {
 	all.mu.Lock()
 	all.behind = false
 	all.mu.Unlock()
-	time.AfterFunc(refusalTime/2, func() { all.set(t, "alice", "new", 1) }) // the node hears of it late
+	changed := withPassword(t, "new", 1)                                // which takes a while
+	time.AfterFunc(refusalTime/2, func() { all.put("alice", changed) }) // the node hears of it late
 	if got, err := r.dial(t, api.Normal).logIn(mechanism("PLAIN", "alice", "new")); err == nil {
 		t.Errorf("refused for good: %+v", got)
 	}
@@ -313,6 +339,7 @@ func TestUnjudgedLogin(t *testing.T) {
 
 // TestLoginAgain: a client can prolong its session as who it is. After the end of the session nothing else is answered.
 func TestLoginAgain(t *testing.T) {
+	t.Parallel()
 	all := newUsers(t, "alice", "bob")
 	lasts := func(ms int64) func(*Server) { return func(s *Server) { s.Config.MaxReauthMS = ms } }
 	r := asking(t, all, lasts(60_000))

@@ -67,6 +67,7 @@ type Server struct {
 	passwords                          *login.Passwords
 	tokens                             *login.Tokens // nil where nobody logs in by one
 	rules                              certs.Rules   // set by Listen
+	strangers                          strangers
 
 	mu      sync.Mutex           // guards the following
 	conns   map[*conn]struct{}   // nil once the server stops
@@ -170,6 +171,13 @@ func (s *Server) Run(ctx context.Context) error {
 	if s.Users != nil {
 		accepting.Go(func() { s.Users.WatchUsers(ctx, s.endDeleted) })
 	}
+	if s.tokens != nil {
+		accepting.Go(func() {
+			if err := s.tokens.Look(ctx); err != nil && ctx.Err() == nil {
+				s.Log.Error("nobody can log in by a token now", "err", err)
+			}
+		})
+	}
 	<-ctx.Done()
 	s.closeListeners()
 	accepting.Wait()
@@ -208,13 +216,21 @@ func (s *Server) accept(ctx context.Context, life *lifetimes, ln listener) {
 
 // serve starts the goroutines of a new connection.
 func (s *Server) serve(life *lifetimes, on listener, nc net.Conn) {
+	host := hostOf(nc)
+	stranger, welcome := s.meet(on, host)
+	if !welcome {
+		nc.Close()
+		return
+	}
 	if n := unsent(s.Config.Memory); n > 0 {
 		boundUnsent(nc, n)
 	}
-	c := newConn(s, life, on, nc)
+	c := newConn(s, life, on, nc, host)
+	c.stranger = stranger
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.conns == nil || s.refuse(nc) || !s.enter(c.host) {
+		c.met(true) // it has not failed
 		c.life.end()
 		nc.Close()
 		return

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -357,13 +358,14 @@ func TestReadFrame(t *testing.T) {
 	}
 	// A promise of much is not enough to get the memory.
 	promise := binary.BigEndian.AppendUint32(nil, 100<<20)
-	allocated := testing.Benchmark(func(b *testing.B) {
-		b.ReportAllocs()
-		for range b.N {
-			frameOf(bytes.NewReader(promise), 100<<20)
-		}
-	}).AllocedBytesPerOp()
-	if allocated > 2*readBuffer {
+	const times = 100
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range times {
+		frameOf(bytes.NewReader(promise), 100<<20)
+	}
+	runtime.ReadMemStats(&after)
+	if allocated := (after.TotalAlloc - before.TotalAlloc) / times; allocated > 2*readBuffer {
 		t.Errorf("%d bytes allocated for a promise", allocated)
 	}
 }

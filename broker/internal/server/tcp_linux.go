@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cork has the system fill packets across several writes, until uncork is called:
-// an answer that is sent piece by piece would have a small packet after each.
+// cork has the system fill packets across several writes, until uncork is called. An answer that is
+// sent piece by piece would have a small packet after each.
 func cork(nc net.Conn) (uncork func()) {
 	setTCP(nc, unix.TCP_CORK, 1)
 	return func() { setTCP(nc, unix.TCP_CORK, 0) }

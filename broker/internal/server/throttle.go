@@ -8,6 +8,7 @@ import (
 
 	"lockstep/broker/internal/access"
 	"lockstep/broker/internal/api"
+	"lockstep/broker/internal/mutant"
 )
 
 // A client that is above a quota gets its answer at once, which says for how long the client is to
@@ -22,6 +23,9 @@ const (
 	mostRequestRest = time.Second
 	// sweepEvery is the pause between two looks for rates that nobody needs any more.
 	sweepEvery = time.Minute
+	// oversleeps is the version of Produce that producers of kafka-python 2 use. Told to wait, they send nothing until their records
+	// have expired, as nothing wakes them up. So who uses it is held back without being told.
+	oversleeps = 8
 )
 
 // rates are how fast clients write, read and have the node work, as far as there are quotas for them.
@@ -78,7 +82,13 @@ func (r *rates) sweep(now time.Duration) {
 // throttleWriter counts a Produce request of size bytes before it is answered. So the reader rests before it takes more of what
 // a client has sent ahead.
 func (c *conn) throttleWriter(req *api.Request, size int) {
-	if q := c.server.Quotas(); q.Limits(access.ProducerRate) && req.Key == kmsg.Produce.Int16() {
+	if req.Key != kmsg.Produce.Int16() {
+		return
+	}
+	if req.Version == oversleeps {
+		c.untold.Store(true)
+	}
+	if q := c.server.Quotas(); q.Limits(access.ProducerRate) {
 		c.restFor(c.server.rates.count(q, access.ProducerRate, req, float64(size)), access.ProducerRate)
 	}
 }
@@ -103,7 +113,7 @@ func (c *conn) throttle(p *startedRequest, resp kmsg.Response) {
 	}
 	c.restFor(rest, why)
 	left := time.Duration(c.restUntil.Load()) - rates.now()
-	if r, ok := resp.(kmsg.SetThrottleResponse); ok && left > 0 {
+	if r, ok := resp.(kmsg.SetThrottleResponse); ok && left > 0 && !c.untold.Load() {
 		r.SetThrottle(int32(left.Milliseconds()))
 	}
 }
@@ -121,7 +131,7 @@ func (c *conn) restFor(d time.Duration, why access.Limit) {
 
 // rest returns when the client may ask for more, or when the connection ends.
 func (c *conn) rest() {
-	for until := c.restUntil.Load(); until != 0; until = c.restUntil.Load() {
+	for until := c.restUntil.Load(); until != 0 && !mutant.Is(mutant.QuotasAreAdvice); until = c.restUntil.Load() {
 		left := time.Duration(until) - c.server.rates.now()
 		if left <= 0 {
 			return

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"strings"
@@ -23,8 +24,12 @@ func (r *running) limit(client, name string, value float64) {
 
 // written is a Produce request of about size bytes from a client id.
 func written(correlation int32, client string, acks int16, size int) []byte {
+	return writtenAs(9, correlation, client, acks, size)
+}
+
+func writtenAs(version int16, correlation int32, client string, acks int16, size int) []byte {
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks = 9, acks
+	req.Version, req.Acks = version, acks
 	part := kmsg.NewProduceRequestTopicPartition()
 	part.Records = make([]byte, size-60) // about what stands around them
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{part}}}
@@ -87,6 +92,31 @@ func TestThrottle(t *testing.T) {
 	}
 	if n := r.Metrics.Throttled.WithLabelValues("producer_byte_rate").Value(); n < 1 {
 		t.Error("nothing is counted")
+	}
+}
+
+// TestThrottleUntold: who writes as kafka-python 2 does is held back without being told.
+func TestThrottleUntold(t *testing.T) {
+	r := start(t)
+	r.limit("fast", "producer_byte_rate", 1000)
+	c := r.dial(t, api.Normal)
+	c.send(writtenAs(oversleeps, 1, "fast", 1, 10_400))
+	frame, err := readAnswer(c.Conn)
+	resp := kmsg.NewPtrProduceResponse()
+	resp.Version = oversleeps
+	if err := errors.Join(err, resp.ReadFrom(frame[4:])); err != nil {
+		t.Fatal(err)
+	}
+	if resp.ThrottleMillis != 0 {
+		t.Errorf("it is told to wait for %d ms", resp.ThrottleMillis)
+	}
+	answered := time.Now()
+	c.send(writtenAs(oversleeps, 2, "fast", 1, 100))
+	if _, err := readAnswer(c.Conn); err != nil {
+		t.Fatal(err)
+	}
+	if took := time.Since(answered); took < 200*time.Millisecond {
+		t.Errorf("the next request is answered after %v", took)
 	}
 }
 

@@ -88,6 +88,9 @@ func (c *conn) handshake() error {
 	case brokenOff(err):
 		return wrongSettings{"a client broke off the TLS handshake: check that it trusts this node's CA, and that the certificate names the advertised host", err}
 	}
+	if strings.Contains(err.Error(), "didn't provide a certificate") { // crypto/tls has no other sign of it
+		return wrongSettings{why: fmt.Sprintf("a client of listener %s has no certificate: give it one from a CA in --ssl-truststore-location (see --ssl-client-auth)", c.on.name)}
+	}
 	return wrongSettings{"TLS handshake", err}
 }
 

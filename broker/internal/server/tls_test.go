@@ -85,7 +85,7 @@ func TestClientCertificates(t *testing.T) {
 		log        string
 	}{
 		{config.AuthRequired, alice, true, ""},
-		{config.AuthRequired, "", false, "client didn't provide a certificate"},
+		{config.AuthRequired, "", false, "a client of listener SSL has no certificate: give it one"},
 		{config.AuthRequired, stranger, false, "is not trusted (see --ssl-truststore-location)"},
 		{config.AuthRequested, alice, true, ""},
 		{config.AuthRequested, "", true, ""},

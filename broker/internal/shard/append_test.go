@@ -20,6 +20,7 @@ import (
 )
 
 func TestAppendGivesOffsets(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.leader()
 	other := partition.Key{Topic: key.Topic, Partition: 4}
@@ -63,6 +64,7 @@ func TestAppendGivesOffsets(t *testing.T) {
 }
 
 func TestAppendKeepsEachCallersOrder(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	m := c.leader()
 	const callers, each = 8, 50
@@ -95,6 +97,7 @@ func TestAppendKeepsEachCallersOrder(t *testing.T) {
 }
 
 func TestAppendAgainIsAnsweredWithTheFirstOffset(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	m := c.leader()
 	c.append(m, key, 1)
@@ -107,7 +110,7 @@ func TestAppendAgainIsAnsweredWithTheFirstOffset(t *testing.T) {
 			t.Errorf("copy %d: %+v", i, r)
 		}
 	}
-	if r := c.wait(m.appending(key, idempotent(3, 42, 0))); r.Err != nil || r.BaseOffset != 1 {
+	if r := c.send(m, key, idempotent(3, 42, 0)); r.Err != nil || r.BaseOffset != 1 {
 		t.Errorf("after the commit: %+v", r)
 	}
 	if r := c.wait(m.appending(key, idempotent(1, 42, 7))); !errors.Is(r.Err, kerr.OutOfOrderSequenceNumber) || r.BaseOffset != -1 {
@@ -121,10 +124,10 @@ func TestAppendAgainIsAnsweredWithTheFirstOffset(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the other leads", func() bool { return to.Status().Ready })
-	if r := c.wait(to.appending(key, idempotent(3, 42, 0))); r.Err != nil || r.BaseOffset != 1 {
+	if r := c.send(to, key, idempotent(3, 42, 0)); r.Err != nil || r.BaseOffset != 1 {
 		t.Errorf("at the next leader: %+v", r)
 	}
-	if r := c.wait(to.appending(key, idempotent(1, 42, 3))); r.Err != nil || r.BaseOffset != 4 {
+	if r := c.send(to, key, idempotent(1, 42, 3)); r.Err != nil || r.BaseOffset != 4 {
 		t.Errorf("next, at the next leader: %+v", r)
 	}
 	c.agree(key, 5)
@@ -133,6 +136,7 @@ func TestAppendAgainIsAnsweredWithTheFirstOffset(t *testing.T) {
 // TestTooLargeToBeReplicated: an entry that does not fit a frame would stop its
 // shard until another node leads.
 func TestTooLargeToBeReplicated(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	m := c.leader()
 	huge := records(1, strings.Repeat("x", rafttransport.MaxFrame))
@@ -149,6 +153,7 @@ func TestTooLargeToBeReplicated(t *testing.T) {
 }
 
 func TestAppendAtAFollower(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	f := c.follower(leader)
@@ -167,6 +172,7 @@ func TestAppendAtAFollower(t *testing.T) {
 }
 
 func TestAppendIsAnsweredWhenItsContextEnds(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.leader()
 	for range 50 {
@@ -230,6 +236,7 @@ func TestFollowersShowACommitAtOnce(t *testing.T) {
 }
 
 func TestPropose(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	for i := range 3 {
@@ -244,6 +251,7 @@ func TestPropose(t *testing.T) {
 }
 
 func TestDeleteRecords(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	ctx := context.Background()
@@ -262,7 +270,7 @@ func TestDeleteRecords(t *testing.T) {
 	for _, m := range c.all() {
 		eventually(t, fmt.Sprintf("node %d has the log start", m.node), func() bool { return m.Partition(key).LogStart() == 20 })
 	}
-	r := c.wait(leader.appending(key, records(1, "x")))
+	r := c.send(leader, key, records(1, "x"))
 	if r.Err != nil || r.BaseOffset != 20 || r.LogStart != 20 {
 		t.Errorf("append: %+v", r)
 	}
@@ -280,6 +288,7 @@ func TestDeleteRecords(t *testing.T) {
 }
 
 func TestReadIndexOnAFollower(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	f := c.follower(leader)
@@ -313,13 +322,14 @@ func TestReadIndexOnAFollower(t *testing.T) {
 // loses its leadership and takes it again. What was in flight is refused, and may be committed all
 // the same. They send again what was refused, as librdkafka does, and each batch is stored once.
 func TestEachBatchOnceThroughLeaderships(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	refusals, ended := atomic.Int32{}, make(chan struct{})
 	end := sync.OnceFunc(func() { close(ended) })
 	defer end()
-	const producers, window = 8, 5
-	var sent [producers]int32 // batches that each has had acknowledged
+	const producers, window = 100, 5 // more than a head remembers
+	var sent [producers]int32        // batches that each has had acknowledged
 	var running sync.WaitGroup
 	for id := range producers {
 		running.Go(func() {
@@ -369,7 +379,7 @@ func TestEachBatchOnceThroughLeaderships(t *testing.T) {
 		leader.endLeadership(leader.leadership.Load())
 		leader.wantLeadership()
 		c.handTo(leader.node)
-		return refusals.Load() > 200
+		return refusals.Load() > 2000
 	})
 	end()
 	running.Wait()
@@ -390,6 +400,7 @@ func TestEachBatchOnceThroughLeaderships(t *testing.T) {
 // TestAppendTime has the leader's clock take the place of the producer's timestamps. A copy is
 // answered with the first one's time, while that is in flight, later, and by the next leader.
 func TestAppendTime(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	m := c.leader()
 	before := time.Now().UnixMilli()
@@ -435,6 +446,7 @@ func TestAppendTime(t *testing.T) {
 
 // TestAppendNow: where Append waits, AppendNow says so and leaves the batch to its caller.
 func TestAppendNow(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.leader()
 	done := make(chan AppendResult, 1)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -157,4 +158,38 @@ func BenchmarkReadBack(b *testing.B) {
 		}
 	}
 	b.Run("after", read)
+}
+
+// BenchmarkGather writes batches of one record to many partitions in turn, on three nodes, and then gathers them. It
+// reports the processor time that each takes for a million records.
+func BenchmarkGather(b *testing.B) {
+	var written, gathered time.Duration
+	records := 0
+	for range b.N {
+		c, level := newClusterAt(b, 2, 32<<20)
+		var keys []partition.Key
+		for i := range 16 {
+			keys = append(keys, partition.Key{Topic: partition.TopicID{byte(50 + i)}})
+		}
+		start := processorTime(b)
+		c.scatter(keys, 2000)
+		written += processorTime(b) - start
+		records += 2000 * len(keys)
+		level.Store(ReplaceLevel)
+		start = processorTime(b)
+		if err := c.leader().Gather(b.Context()); err != nil {
+			b.Fatal(err)
+		}
+		gathered += processorTime(b) - start
+	}
+	b.ReportMetric(written.Seconds()*1e6/float64(records), "s/million-written")
+	b.ReportMetric(gathered.Seconds()*1e6/float64(records), "s/million-gathered")
+}
+
+func processorTime(t testing.TB) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

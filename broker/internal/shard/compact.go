@@ -31,6 +31,10 @@ type Compaction struct {
 	DeleteRetention int64   // how long tombstones stay
 }
 
+// forgetLevel is the cluster's level from which on the markers of aborted transactions go. Older versions would still tell
+// readers of the transactions, which then pass over what the same producers have written since.
+const forgetLevel = 4
+
 // lookBytes is how much of a partition is looked at before others get a turn.
 const lookBytes = 1 << 20
 
@@ -42,6 +46,8 @@ type compacting struct {
 	from, to   int64 // offsets of the dirty part
 	tombstones int64 // below this offset they go
 	reader     partition.RunReader
+	damaged    error          // what is wrong with the next run, at which clean has stopped; nil: nothing
+	left       map[int64]bool // offsets of damaged runs that no replica has whole
 }
 
 // Compact has a round for k if one is due, and returns nil otherwise. Only the leader can, and from ReplaceLevel on. Nobody else
@@ -144,6 +150,7 @@ func (s *Shard) rest(k partition.Key, end int64) {
 // run has the round.
 func (r *compacting) run(ctx context.Context) error {
 	r.cleaner.Begin(r.from, max(r.to, r.from))
+	r.cleaner.ForgetsAborted = r.shard.Level() >= forgetLevel
 	r.cleaner.Aborted = func(b recordbatch.Batch) bool {
 		return slices.ContainsFunc(r.p.Aborted(b.BaseOffset(), b.NextOffset()), func(a partition.Aborted) bool {
 			return a.Producer == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() < a.Last
@@ -160,6 +167,9 @@ func (r *compacting) run(ctx context.Context) error {
 			r.shard.pace.spent(start, 0)
 			return all, err
 		})
+		if err == nil && r.damaged != nil {
+			err = r.mend(ctx, offset, r.damaged)
+		}
 		if err != nil {
 			return err
 		}
@@ -171,7 +181,14 @@ func (r *compacting) run(ctx context.Context) error {
 func (r *compacting) learn(ctx context.Context) error {
 	start, looked := time.Now(), 0
 	for offset := r.from; offset < r.to; {
-		x, batches, err := r.reader.Read(r.p, max(offset, r.p.LogStart()))
+		offset = max(offset, r.p.LogStart())
+		x, batches, err := r.reader.Read(r.p, offset)
+		if why := damageOf(batches, err); why != nil && !r.left[offset] {
+			if err := r.mend(ctx, offset, why); err != nil {
+				return err
+			}
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -192,14 +209,22 @@ func (r *compacting) learn(ctx context.Context) error {
 
 // clean returns what takes the place of the next runs from offset on, as much as fits into an entry, and where to go on.
 func (r *compacting) clean(offset int64) (all []partition.Replacement, next int64, err error) {
-	var out []byte // the batches of all replacements, which end at ends
-	var ends []int
+	var out []byte // the batches of all replacements
+	j := joiner{compacts: true}
 	for looked := 0; offset < r.cleaner.Next() && len(out) < ReplaceBytes && looked < lookBytes; {
 		run, stored, err := r.reader.Read(r.p, offset)
+		if r.damaged = damageOf(stored, err); r.damaged != nil && !r.left[offset] {
+			break
+		}
 		if err != nil {
 			return nil, offset, err
 		}
 		offset, looked = run.To, looked+len(stored)
+		if r.damaged != nil {
+			r.cleaner.Leave()
+			r.damaged = nil
+			continue
+		}
 		before, changed := len(out), false
 		if out, changed, err = r.cleaner.Clean(out, stored); err != nil {
 			return nil, offset, err
@@ -207,46 +232,31 @@ func (r *compacting) clean(offset int64) (all []partition.Replacement, next int6
 		if !changed {
 			continue
 		}
-		x := partition.Replacement{Key: r.p.Key(), From: run.From, To: run.To, Batches: out[before:]}
-		if x.Arrived, err = r.p.Arrived(run); err != nil {
+		arrived, err := r.p.Arrived(run)
+		if err != nil {
 			return nil, offset, err
 		}
-		if n := len(all) - 1; n >= 0 && joins(all[n], x) {
-			all[n], ends[n] = join(all[n], x, out), len(out)
-		} else {
-			all, ends = append(all, x), append(ends, len(out))
+		j.add(r.p.Key(), partition.Stored{From: run.From, To: run.To, Arrived: arrived, Batches: out[before:]})
+	}
+	return j.all, offset, nil
+}
+
+// mend has the run that holds an offset replaced by that of another replica. If none has it whole, the run stays.
+func (r *compacting) mend(ctx context.Context, offset int64, why error) error {
+	r.damaged = nil
+	err := r.shard.Mend(ctx, r.p.Key(), offset, why)
+	if damaged := (*partition.DamagedError)(nil); errors.As(err, &damaged) {
+		r.shard.logger.Warn("damaged records of a compacted topic stay as they are", "error", err)
+		if r.left == nil {
+			r.left = map[int64]bool{}
 		}
+		r.left[offset] = true
+		return nil
 	}
-	begin := 0
-	for i, end := range ends {
-		all[i].Batches, begin = out[begin:end:end], end
+	if errors.Is(err, errMended) {
+		return nil
 	}
-	return all, offset, nil
-}
-
-const (
-	joinBytes = 64 << 10 // runs become no larger by being joined
-	joinTime  = 60_000   // ms: nor do records become younger by more than that
-)
-
-// joins reports whether two replacements can be one. Those without records always can.
-func joins(a, b partition.Replacement) bool {
-	if a.To != b.From || len(a.Batches)+len(b.Batches) > joinBytes {
-		return false
-	}
-	return len(a.Batches) == 0 || len(b.Batches) == 0 || max(a.Arrived-b.Arrived, b.Arrived-a.Arrived) <= joinTime
-}
-
-// join makes one replacement of two, whose batches are the last ones in out.
-func join(a, b partition.Replacement, out []byte) partition.Replacement {
-	switch {
-	case len(a.Batches) == 0:
-		a.Arrived = b.Arrived
-	case len(b.Batches) > 0:
-		a.Arrived = max(a.Arrived, b.Arrived)
-	}
-	a.To, a.Batches = b.To, out[len(out)-len(a.Batches)-len(b.Batches):]
-	return a
+	return err
 }
 
 // note notes how far the round has got, and that the tombstones which it has removed do not wait any more.

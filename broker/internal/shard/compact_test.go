@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -99,6 +98,7 @@ func holds(t testing.TB, m *member) (all []string) {
 
 // TestCompact: the newest of each key stays on all replicas, also on one that is emptied afterwards.
 func TestCompact(t *testing.T) {
+	t.Parallel()
 	c, level := newClusterAt(t, 2, small)
 	for i := range 30 {
 		c.write(pair{"a", fmt.Sprint(i)}, pair{fmt.Sprint("b", i%3), fmt.Sprint(i)})
@@ -132,10 +132,7 @@ func TestCompact(t *testing.T) {
 		t.Error("a second round, with nothing to do")
 	}
 	emptied := c.follower(c.leader()).node
-	c.kill(emptied)
-	if err := os.RemoveAll(c.dirs[emptied]); err != nil {
-		t.Fatal(err)
-	}
+	c.wipe(emptied)
 	c.start(emptied, nil)
 	c.rebuilt(emptied)
 	same()
@@ -143,6 +140,7 @@ func TestCompact(t *testing.T) {
 
 // TestCompactWhen: what is young, or in the newest file, waits, unless the topic says otherwise.
 func TestCompactWhen(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, 32<<20)
 	for i := range 10 {
 		c.write(pair{"a", fmt.Sprint(i)})
@@ -168,6 +166,7 @@ func TestCompactWhen(t *testing.T) {
 
 // TestCompactAboveLogStart: retention may end inside of a batch, before a round or between two.
 func TestCompactAboveLogStart(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, small)
 	for i := range 20 {
 		c.write(pair{fmt.Sprint("once", i), "1"}, pair{"a", fmt.Sprint(i)}, pair{fmt.Sprint("b", i%3), fmt.Sprint(i)})
@@ -201,6 +200,7 @@ func TestCompactAboveLogStart(t *testing.T) {
 // TestTombstonesWaitForAll holds a replica, which shows a value after the leader has dropped it. The tombstone must stay for who
 // reads from both, however short its time is, and go some time later.
 func TestTombstonesWaitForAll(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, small)
 	leader := c.leader()
 	behind := c.follower(leader)
@@ -241,6 +241,7 @@ func TestTombstonesWaitForAll(t *testing.T) {
 // TestReadersOfCompacted writes, deletes and compacts at random while leaders change and nodes are started again. Readers change
 // replicas at each step. Who gets through within the time that tombstones have must know the newest value of each key.
 func TestReadersOfCompacted(t *testing.T) {
+	t.Parallel()
 	const keys, keep = 12, 2 * time.Second
 	c, _ := newClusterAt(t, 3, small)
 	ctx, cancel := context.WithCancel(t.Context())

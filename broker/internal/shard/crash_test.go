@@ -1,8 +1,11 @@
 package shard
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"log/slog"
 	"math/rand/v2"
 	"net"
@@ -15,6 +18,7 @@ import (
 
 	"lockstep/broker/internal/partition"
 	"lockstep/broker/internal/rafttransport"
+	"lockstep/broker/internal/shardlog"
 	"lockstep/broker/internal/vfs"
 	"lockstep/broker/internal/vfs/vfstest"
 )
@@ -25,14 +29,20 @@ import (
 // comes back, and nothing may keep it from starting. Without fsync a power loss may
 // take records, but not the node.
 func TestRetentionAcrossCrashes(t *testing.T) {
+	t.Parallel()
 	for _, sync := range []bool{true, false} {
 		t.Run(fmt.Sprintf("sync=%v", sync), func(t *testing.T) { retentionAcrossCrashes(t, sync) })
 	}
 }
 
 func retentionAcrossCrashes(t *testing.T, sync bool) {
+	t.Parallel()
 	crashes, dropped, rewritten := 0, 0, 0
-	for seed := range uint64(25) {
+	seeds := uint64(25)
+	if testing.Short() {
+		seeds = 5 // one goroutine does it all: the race detector has nothing to find in more
+	}
+	for seed := range seeds {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		mem := vfstest.NewMem()
 		var acked, start, old int64 // old is how many records a quiet partition has
@@ -83,7 +93,7 @@ func retentionAcrossCrashes(t *testing.T, sync bool) {
 			}
 		}
 	}
-	t.Logf("%d crash points", crashes)
+	t.Logf("%d crash points; segments were dropped in %d rounds, old records written again %d times", crashes, dropped, rewritten)
 	if dropped < crashes/4 {
 		t.Errorf("segments were dropped in %d of %d rounds: the test does not test", dropped, crashes)
 	}
@@ -126,22 +136,17 @@ func (f *fuse) burn(vfstest.Op) vfstest.Fault {
 	return vfstest.Fault{}
 }
 
-// crashable opens a shard of one replica on a disk, without Raft, and brings to
-// its state machine what Raft would: all that is in the log.
+// crashable opens a shard on a disk, without Raft, and brings to its state machine what Raft would: all that is in the log. The other
+// replicas never run. Nothing that a power loss does may be taken for damage.
 func crashable(t *testing.T, disk vfs.FS, sync bool, what string) *Shard {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	mux := rafttransport.New(rafttransport.Config{LocalID: 1, Listener: l})
-	t.Cleanup(func() { mux.Close() }) //nolint:errcheck // it never ran
-	s, err := Open(Options{
-		ID: 5, Node: 1, Replicas: []int32{1}, Dir: "data", FS: disk, Sync: sync, SegmentBytes: 4 << 10,
-		Mux: mux, Log: slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("%s: %v", what, err) },
-	})
+	var told bytes.Buffer
+	s, err := openOn(t, disk, sync, what, &told)
 	if err != nil {
 		t.Fatalf("%s: %v", what, err)
+	}
+	if s.unrecovered != nil || s.setAside {
+		t.Fatalf("%s: the log is taken for damaged: %v %s", what, s.unrecovered, &told)
 	}
 	last, err := s.raftLog.LastIndex()
 	if err != nil {
@@ -157,7 +162,21 @@ func crashable(t *testing.T, disk vfs.FS, sync bool, what string) *Shard {
 	return s
 }
 
-// writer does what Raft does with a shard of one replica, until something fails.
+func openOn(t *testing.T, disk vfs.FS, sync bool, what string, errors io.Writer) (*Shard, error) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	mux := rafttransport.New(rafttransport.Config{LocalID: 1, Listener: l})
+	t.Cleanup(func() { mux.Close() }) //nolint:errcheck // it never ran
+	return Open(Options{
+		ID: 5, Node: 1, Replicas: []int32{1, 2, 3}, Dir: "data", FS: disk, Sync: sync, SegmentBytes: 4 << 10, inline: true,
+		Mux: mux, Log: slog.New(slog.NewTextHandler(errors, &slog.HandlerOptions{Level: slog.LevelError})), Fatal: func(err error) { t.Errorf("%s: %v", what, err) },
+	})
+}
+
+// writer does what Raft does with a shard, until something fails.
 type writer struct {
 	s    *Shard
 	next uint64
@@ -169,7 +188,13 @@ func (w *writer) command(data []byte) any {
 		return w.err
 	}
 	e := &raft.Log{Index: w.next, Term: 1, Type: raft.LogCommand, Data: data}
-	if w.err = w.s.raftLog.StoreLog(e); w.err != nil {
+	if w.err = w.s.raftLog.SetUint64(keyCurrentTerm, 1); w.err == nil {
+		w.err = w.s.raftLog.StoreLog(e)
+	}
+	if w.err == nil && w.s.syncsLater() {
+		w.err = w.s.raftLog.SyncTo(e.Index)
+	}
+	if w.err != nil {
 		return w.err
 	}
 	w.next++
@@ -312,4 +337,37 @@ type handledTransport struct {
 func (t *handledTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.scanned = t.asked.Load()
 	t.scanning.SetHeartbeatHandler(handle)
+}
+
+// TestPoorStart: a start that lacks file handles, memory or rights fails. It takes no log for damaged that is whole.
+func TestPoorStart(t *testing.T) {
+	mem := vfstest.NewMem()
+	w := &writer{s: crashable(t, mem, true, "first start"), next: 1}
+	for acked := int64(0); acked < 400; {
+		w.batch(key, &acked)
+	}
+	w.advance(new(int64), 300)
+	w.snapshot()
+	if w.err != nil || w.s.Storage().FirstIndex == 1 {
+		t.Fatalf("%v, %+v: the test does not test", w.err, w.s.Storage())
+	}
+	w.s.raftLog.Close()
+	for _, kind := range []vfstest.Kind{vfstest.KindOpen, vfstest.KindRead, vfstest.KindReadDir} {
+		for n, failed := 1, true; failed; n++ {
+			failed = false
+			s, err := openOn(t, vfstest.Faulty(mem, func(op vfstest.Op) vfstest.Fault {
+				if op.Kind != kind || op.N != n {
+					return vfstest.Fault{}
+				}
+				failed = true
+				return vfstest.Fault{Err: &fs.PathError{Op: string(kind), Path: op.Name, Err: syscall.EMFILE}}
+			}), true, "poor start", io.Discard)
+			if err == nil {
+				s.raftLog.Close()
+			}
+			if aside, _ := asides(Options{FS: mem, Dir: "data", ID: 5}); len(aside) > 0 || err == nil && s.unrecovered != nil || errors.Is(err, shardlog.ErrDamaged) {
+				t.Fatalf("%s %d fails, and the log is taken for damaged: %v, aside: %v", kind, n, err, aside)
+			}
+		}
+	}
 }

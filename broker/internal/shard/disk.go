@@ -16,11 +16,10 @@ import (
 	"lockstep/broker/internal/vfs"
 )
 
-// watchedLog is the log as Raft sees it. When the disk has failed, this replica is
-// over: Raft would go on, be elected again and again by peers that do not know, or
-// panic. Nothing is acknowledged that is not on the disk, as the error reaches Raft
-// first or Raft goes no further; the node is told, and stops with one clear line.
-// (A full disk is another matter: see room.go.)
+// watchedLog is the log as Raft sees it. When the disk has failed, this replica is over. Raft would
+// go on, be elected again and again by peers that do not know, or panic. Nothing is acknowledged
+// that is not on the disk, as the error reaches Raft first or Raft goes no further. The node is
+// told, and stops with one clear line. (A full disk is another matter: see room.go.)
 type watchedLog struct {
 	*shardlog.Log
 	shard *Shard
@@ -86,9 +85,9 @@ func (s *Shard) syncAhead(ctx context.Context) {
 // diskPatience is how long a leader's disk may take for anything.
 const diskPatience = 30 * time.Second
 
-// watchDisk ends a leader whose disk does not answer any more, not even with an error:
-// heartbeats need no disk, so that it would lead on and nothing be committed. What counts is
-// time in which this process runs: it may be that which was stopped.
+// watchDisk ends a leader whose disk does not answer any more, not even with an error. Heartbeats
+// need no disk, so it would lead on, and nothing would be committed. What counts is time in which
+// this process runs: it may be that which was stopped.
 func (s *Shard) watchDisk(ctx context.Context) {
 	const looks = 30
 	tick := time.NewTicker(s.diskPatience / looks)
@@ -129,6 +128,15 @@ func (l watchedLog) watch(err error) error {
 // it is to apply.
 func (l watchedLog) GetLog(index uint64, e *raft.Log) error {
 	err := l.Log.GetLog(index, e)
+	if errors.Is(err, shardlog.ErrDamaged) {
+		l.shard.suspect(index)
+		node, given := l.shard.entryOfOthers(context.Background(), index, nil, e)
+		if given == nil {
+			l.shard.logger.Warn("the disk has damaged an entry of the log: another node has given it", "entry", index, "node", node)
+			return nil
+		}
+		err = fmt.Errorf("%w (%w)", err, given)
+	}
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		l.end(err)
 	}
@@ -163,6 +171,10 @@ func (s *Shard) diskFailed(err error) {
 	switch {
 	case errors.Is(err, syscall.EMFILE):
 		what = "the process has too many files open; raise its limit (ulimit -n) and start this node again"
+	case errors.Is(err, shardlog.ErrDamaged):
+		what = "the disk has damaged the log, and no other node gives what is missing; see to it that they run, and start this node again"
+	case errors.Is(err, shardlog.ErrCommitted) && !s.sync:
+		what = "the other nodes have lost committed entries that this one has, as when all lose their power without fsync; start this node again, which gets the shard from them"
 	case errors.Is(err, shardlog.ErrCommitted):
 		what = "committed entries differ from the leader's: this node or the leader was started with old data, or with another cluster's; start that node with its own data"
 	}

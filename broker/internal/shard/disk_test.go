@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"lockstep/broker/internal/partition"
+	"lockstep/broker/internal/shardlog"
 	"lockstep/broker/internal/vfs"
 	"lockstep/broker/internal/vfs/vfstest"
 )
@@ -39,12 +40,13 @@ func newBrokenDisk(matches func(vfstest.Op) bool, err error) *brokenDisk {
 
 // TestSilentDisk: a leader whose disk answers nothing any more, not even with an error, is succeeded.
 func TestSilentDisk(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 3, small)
 	c.patience = time.Second
 	old := c.leader()
 	var silent atomic.Bool
-	answer := make(chan struct{})
-	why := make(chan error, 1)
+	answer, why := make(chan struct{}), make(chan error, 1)
+	t.Cleanup(func() { close(answer) }) // or the node does not stop
 	c.fs[old.node], c.mayFail[old.node] = vfstest.Faulty(vfstest.NewMem(), func(op vfstest.Op) vfstest.Fault {
 		if silent.Load() && op.Kind == vfstest.KindSync {
 			<-answer
@@ -57,24 +59,30 @@ func TestSilentDisk(t *testing.T) {
 	old = c.handTo(old.node)
 	c.append(old, key, 10)
 	silent.Store(true)
-	old.appending(key, records(1, "never stored"))
-	select {
-	case err := <-why:
-		if !strings.Contains(err.Error(), "nothing has been synced") {
-			t.Errorf("the node is told: %v", err)
+	refused := old.appending(key, records(1, "never stored"))
+	for told := false; !told; {
+		select {
+		case err := <-why:
+			if told = true; !strings.Contains(err.Error(), "nothing has been synced") {
+				t.Errorf("the node is told: %v", err)
+			}
+		case <-refused:
+			if refused = nil; old.Failed() == nil { // a busy machine has made another one leader meanwhile
+				c.append(c.leader(), key, 1)
+			}
+		case <-time.After(15 * time.Second):
+			t.Fatal("nobody is told")
 		}
-	case <-time.After(15 * time.Second):
-		t.Fatal("nobody is told")
 	}
 	eventually(t, "another leads", func() bool {
 		return slices.ContainsFunc(c.all(), func(m *member) bool { return m != old && m.Status().Ready })
 	})
-	close(answer)
 }
 
 // TestBrokenDisk: a node whose disk fails acknowledges nothing that is not on it,
 // says why it stops, and its peers go on; on a sound disk it is as good as ever.
 func TestBrokenDisk(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name    string
 		matches func(vfstest.Op) bool
@@ -87,6 +95,7 @@ func TestBrokenDisk(t *testing.T) {
 		{"a follower's sync", func(op vfstest.Op) bool { return op.Kind == vfstest.KindSync }, syscall.EIO, false},
 	} {
 		t.Run(test.name, func(t *testing.T) {
+			t.Parallel()
 			c := newClusterOf(t, 3, small)
 			m := c.leader()
 			if !test.leads {
@@ -165,6 +174,7 @@ func TestBrokenDisk(t *testing.T) {
 // TestUnreadableLog: Raft panics when it cannot read an entry or note its term. It
 // must not get as far as that.
 func TestUnreadableLog(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		name string
 		kind vfstest.Kind
@@ -202,6 +212,7 @@ func TestUnreadableLog(t *testing.T) {
 // TestPowerLossOfAll: what was acknowledged is there when all nodes lose their power at
 // once, though Raft does not wait for their disks.
 func TestPowerLossOfAll(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 2))
 	c := newClusterOf(t, 3, small)
 	disks := map[int32]*vfstest.Mem{}
@@ -243,5 +254,69 @@ func TestPowerLossOfAll(t *testing.T) {
 	}
 	if len(acknowledged) < 100 {
 		t.Errorf("only %d batches were acknowledged", len(acknowledged))
+	}
+}
+
+// hasAllInStep reports whether m leads, and every follower has acknowledged its whole log.
+func (m *member) hasAllInStep() bool {
+	st := m.Status()
+	return st.Ready && !slices.ContainsFunc(m.Followers(), func(p Progress) bool { return p.Match < st.Last })
+}
+
+// TestPowerLossWithoutSync: without fsync a power loss of all nodes takes records, but no node. One that has more than the others agree on
+// gets the shard from them.
+func TestPowerLossWithoutSync(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(1, 2))
+	c := newClusterOf(t, 3, small)
+	c.careless = true
+	disks := map[int32]*vfstest.Mem{}
+	for id := range c.dirs {
+		c.kill(id)
+		disks[id] = vfstest.NewMem()
+	}
+	again := 0
+	for round := range 12 {
+		late := int32(1 + rng.IntN(3))
+		for id, disk := range disks {
+			c.mayFail[id], c.fs[id] = make(chan error, 100), disk
+			if id != late || round == 0 { // a group forms with all
+				c.start(id, nil)
+			}
+		}
+		c.append(c.leader(), key, 1)
+		if round > 0 {
+			c.start(late, nil)
+		}
+		// A heartbeat names the leader before any entry is compared. So a node that follows may yet find that it has more.
+		eventually(t, "all nodes have the leader's log", func() bool {
+			for id, failed := range c.mayFail {
+				select {
+				case err := <-failed:
+					if !errors.Is(err, shardlog.ErrCommitted) {
+						t.Fatal(err)
+					}
+					c.kill(id)
+					c.start(id, nil)
+					again++
+				default:
+				}
+			}
+			return slices.ContainsFunc(c.all(), (*member).hasAllInStep) &&
+				!slices.ContainsFunc(c.all(), func(m *member) bool { return m.Status().Leader < 0 || m.Status().Rebuilding })
+		})
+		for range rng.IntN(40) {
+			c.append(c.leader(), key, 1)
+		}
+		c.agree(key, c.leader().LogEnd(key))
+		for id, disk := range disks {
+			disks[id] = disk.Crash(rng)
+		}
+		for id := range disks {
+			c.kill(id)
+		}
+	}
+	if again == 0 {
+		t.Error("no node had more than the others: the test does not test")
 	}
 }

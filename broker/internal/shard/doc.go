@@ -5,12 +5,11 @@
 //	Append → queue → sequencer → raft.Apply → (log, followers) → fsm → done
 //	         (queue.go)  (sequencer.go)                          (fsm.go)
 //
-// The sequencer is one goroutine: it alone assigns base offsets, stamps and
-// proposes, so that order needs no lock. While blobs are in flight the queue
-// fills, and all of it becomes the next blob (one Raft entry, many batches).
-// The state machine applies committed entries on every replica: that moves
-// high watermarks, wakes readers and, on the leader, lets followers know at
-// once (commit push).
+// The sequencer is one goroutine: it alone assigns base offsets, stamps and proposes, so that order
+// needs no lock. While blobs are in flight the queue fills, and all of it becomes the next blob
+// (one Raft entry, many batches). The state machine applies committed entries on every replica.
+// That moves high watermarks and wakes readers. On the leader it also lets followers know at once
+// (commit push).
 //
 // # What must always hold
 //
@@ -26,6 +25,7 @@
 //   - A restarted replica replays up to the commit index that it knew before
 //     Raft runs, so that its high watermarks do not fall behind what it has
 //     served; entries that Raft then brings again are passed over (fsm.go).
+//   - A replica whose log is damaged has no Raft before it is whole again (damagedstart.go).
 //   - Disk is freed in three steps, each replica on its own after the first: a log
 //     start moves, by a command in the log (ApplyRetention, DeleteRecords, Drop, EndTopics); a
 //     snapshot of a state that knows it becomes durable; segments go that this

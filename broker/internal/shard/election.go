@@ -18,18 +18,16 @@ func inTurn(replicas []int32, shard uint32) []int32 {
 // preferred is the node that should lead the shard.
 func (s *Shard) preferred() int32 { return s.replicas[0] }
 
-// patience is by how much longer the others wait for a leader than the
-// preferred node when the group forms. Election timeouts are drawn between one
-// and two heartbeat timeouts, so that at three the preferred node goes first
-// even if it was started half a second later than the rest.
+// patience is by how much longer the others wait for a leader than the preferred node when the
+// group forms. Election timeouts are drawn between one and two heartbeat timeouts. So at three the
+// preferred node goes first even if it was started half a second later than the rest.
 const patience = 3
 
-// firstTimeout is how long this node waits for its first leader. When a cluster
-// forms, whoever is first would else be elected, and hand over seconds later to
-// who is preferred: clients that come just then would have to move twice. A
-// preferred node that is not there costs the others the difference, once. On
-// logs that are not new it would cost more than it brings: there, the preferred
-// node often lacks the last entries and cannot be elected.
+// firstTimeout is how long this node waits for its first leader. When a cluster forms, whoever is
+// first would else be elected, and hand over seconds later to who is preferred. Clients that come
+// just then would have to move twice. A preferred node that is not there costs the others the
+// difference, once. On logs that are not new it would cost more than it brings. There, the
+// preferred node often lacks the last entries and cannot be elected.
 func (s *Shard) firstTimeout(forming bool) time.Duration {
 	if !forming || s.node == s.preferred() {
 		return heartbeatTimeout

@@ -8,11 +8,10 @@ import (
 	"lockstep/broker/internal/rafttransport"
 )
 
-// Between two leaders a replica has nothing true to say about who leads: it
-// names one that is dead, or none. A client that is told either waits before it
-// asks again, and by much longer than an election takes: librdkafka for a
-// quarter of a second, franz-go for five seconds. So whoever would be told waits
-// here, for the next leader is a matter of milliseconds.
+// Between two leaders a replica has nothing true to say about who leads: it names one that is dead,
+// or none. A client that is told either waits before it asks again, and by much longer than an
+// election takes. librdkafka waits for a quarter of a second, franz-go for five seconds. So whoever
+// would be told waits here, for the next leader is a matter of milliseconds.
 
 // electionGap bounds for how long after a leader was last heard the next one is
 // waited for. A follower that has been cut off will not know it sooner for
@@ -38,8 +37,8 @@ func (s *Shard) AwaitLeader(ctx context.Context) {
 // node takes to hear that it does not.
 const signOfLife = 50 * time.Millisecond
 
-// AwaitLivingLeader is AwaitLeader for who may have lost the leader this very moment: a
-// client can be here before this node has heard of a death. So the leader is asked first.
+// AwaitLivingLeader is AwaitLeader for who may have lost the leader this very moment. A client can
+// be here before this node has heard of a death. So the leader is asked first.
 func (s *Shard) AwaitLivingLeader(ctx context.Context) {
 	if leader := s.Status().Leader; leader >= 0 && leader != s.node {
 		asking, cancel := context.WithTimeout(ctx, signOfLife)
@@ -91,14 +90,13 @@ func (s *Shard) betweenLeadersNow() bool {
 	return betweenLeaders(st, lost, time.Now())
 }
 
-// betweenLeaders tells whether a replica is between two leaders: it knows none, or one
-// whose connections have been gone for a time; or it is one itself that is not
-// ready yet, or is about to hand over. (A new one has not been answered by
-// anybody: when it last heard a majority says nothing. Raft does not let it stay
-// without one for long.)
+// betweenLeaders tells whether a replica is between two leaders. Then it knows none, or one whose
+// connections have been gone for a time. Or it is one itself that is not ready yet, or is about to
+// hand over. (A new one has not been answered by anybody: when it last heard a majority says
+// nothing. Raft does not let it stay without one for long.)
 func betweenLeaders(st Status, lost time.Duration, now time.Time) bool {
 	switch {
-	case st.Rebuilding || st.Waiting:
+	case st.Incomplete():
 		return false
 	case st.Role == Leader:
 		return !st.Ready

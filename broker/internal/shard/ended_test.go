@@ -12,6 +12,7 @@ import (
 // TestEndedTopicTakesNoRecords: neither at the leader that ends it, nor at the next one, nor after a
 // restart. Other topics go on, also where a batch of theirs travels with one that comes too late.
 func TestEndedTopicTakesNoRecords(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	other := partition.Key{Topic: partition.TopicID{8}}
@@ -48,13 +49,14 @@ func TestEndedTopicTakesNoRecords(t *testing.T) {
 
 // TestBatchInFlightWhenItsTopicEnds: the leader has stamped it, and the end comes into the log first.
 func TestBatchInFlightWhenItsTopicEnds(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	leader := c.leader()
 	c.append(leader, key, 3)
 	other := partition.Key{Topic: partition.TopicID{8}}
 	applying, goOn := make(chan struct{}), make(chan struct{})
 	leader.toy.onApply = func() { close(applying); <-goOn }
-	go leader.Propose(t.Context(), KindGroups, []byte("x")) //nolint:errcheck // it holds up what comes next
+	go leader.Shard.Propose(t.Context(), KindGroups, []byte("x")) //nolint:errcheck // it holds up what comes next
 	<-applying
 	last, ended := leader.raft().LastIndex(), make(chan error, 1)
 	go func() { ended <- leader.EndTopics(t.Context(), []partition.TopicID{key.Topic}) }()

@@ -15,14 +15,13 @@ import (
 	"lockstep/broker/internal/vfs"
 )
 
-// errRefused is the result of a blob that came too late for its offsets; its
-// batches are not in the log as far as readers are concerned.
+// errRefused is the result of a blob that came too late for its offsets. Its batches are not in the
+// log as far as readers are concerned.
 var errRefused = errors.New("blob was stored in another term than it was stamped for")
 
-// fsm is the shard as Raft's state machine. Raft calls it from one goroutine.
-// An error in Apply means that the log says something that this version does
-// not understand, or that the disk is broken: the node stops rather than go on
-// with a state that others do not have.
+// fsm is the shard as Raft's state machine. Raft calls it from one goroutine. An error in Apply
+// means that the log says something that this version does not understand, or that the disk is
+// broken. The node stops rather than go on with a state that others do not have.
 type fsm struct{ s *Shard }
 
 // ApplyBatch implements raft.BatchingFSM: readers are woken once for many
@@ -74,8 +73,8 @@ func (s *Shard) apply(e *raft.Log) any {
 	}
 }
 
-// readable ends the node if the result of e is that it could not be read, and sees to it that
-// no snapshot says of this replica that it has applied it.
+// readable ends the node if the result of e is that it could not be read. It also sees to it that
+// no snapshot says of this replica that it has applied e.
 func (s *Shard) readable(e *raft.Log, result any) any {
 	if err, _ := result.(error); errors.Is(err, ErrUnreadable) {
 		s.unreadable = fmt.Errorf("entry %d: %w", e.Index, err)
@@ -123,6 +122,7 @@ const (
 	cmdEnd     = 3 // any number of topic ids, 16 each; from the cluster's level 2 on
 	cmdCleaned = 4 // topic id 16, partition i32, offset i64; from level 3 on
 	cmdShown   = 5 // topic id 16, partition i32, offset i64, clock i64; from level 3 on
+	cmdForget  = 6 // clock i64; from level 4 on
 )
 
 func ownCommand(cmd int8, k partition.Key, offset int64) []byte {
@@ -136,8 +136,11 @@ func ownCommand(cmd int8, k partition.Key, offset int64) []byte {
 func (s *Shard) applyOwn(data []byte) any {
 	r := kbin.Reader{Src: data}
 	cmd := r.Int8()
-	if cmd == cmdEnd {
+	switch cmd {
+	case cmdEnd:
 		return s.applyEnd(r.Src)
+	case cmdForget:
+		return s.applyForget(r.Src)
 	}
 	var k partition.Key
 	copy(k.Topic[:], r.Span(16))
@@ -261,9 +264,9 @@ func replayBlobs(replay func(from, to uint64, fn func(*raft.Log) error) error) p
 	}
 }
 
-// Restore implements raft.FSM: a snapshot from the leader takes the place of
-// everything. The log is the leader's by now, so a replica that cannot restore the state
-// that goes with it cannot go on; Raft would try, and panic later.
+// Restore implements raft.FSM: a snapshot from the leader takes the place of everything. The log is
+// the leader's by now, so a replica that cannot restore the state that goes with it cannot go on.
+// Raft would try, and panic later.
 func (f fsm) Restore(rc io.ReadCloser) error {
 	defer rc.Close()
 	err := f.restore(rc)
@@ -301,9 +304,9 @@ func (f fsm) restore(rc io.Reader) error {
 // errAhead says that the state is newer than what Raft would call it.
 var errAhead = errors.New("what was replayed has not been brought again yet")
 
-// Snapshot implements raft.FSM. Raft names the snapshot by the newest entry that
-// it has brought: a state that knows later ones would miss their records when it
-// is sent to another replica with the entries up to there.
+// Snapshot implements raft.FSM. Raft names the snapshot by the newest entry that it has brought.
+// Another replica is sent the snapshot with the entries up to there. If the state knew later ones,
+// that replica would miss their records.
 func (f fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.s.unreadable != nil {
 		return nil, f.s.unreadable

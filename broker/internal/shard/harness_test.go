@@ -68,8 +68,10 @@ func (m *toy) all() []byte {
 // member is one node while it runs.
 type member struct {
 	*Shard
-	toy  *toy
-	stop func()
+	cluster *cluster
+	toy     *toy
+	stop    func()
+	led     atomic.Bool // cluster.leader has returned it
 }
 
 type cluster struct {
@@ -79,13 +81,15 @@ type cluster struct {
 
 	segmentBytes int64
 	fs           map[int32]vfs.FS // of nodes whose disk is not the real one
+	careless     bool             // nodes do not wait for such disks
 	reserves     map[int32]*vfs.Reserve
 	appended     atomic.Int64                                             // calls of append
 	dial         func(ctx context.Context, addr string) (net.Conn, error) // nil: as usual
 	mayFail      map[int32]chan error                                     // of nodes that may: why they did
 	refuse       error                                                    // of machines' Restore, in nodes that are started now
 	level        func() int                                               // Options.Level
-	patience     time.Duration                                            // Options.diskPatience
+	patience     time.Duration                                            // Options.diskPatience and mendPatience
+	search       int64                                                    // bytes a second that each node reads again
 
 	mu    sync.Mutex // guards nodes
 	nodes map[int32]*member
@@ -101,12 +105,9 @@ func newCluster(t testing.TB, n int) *cluster {
 func newClusterOf(t testing.TB, n int, segmentBytes int64) *cluster {
 	t.Helper()
 	c := &cluster{t: t, segmentBytes: segmentBytes, fs: map[int32]vfs.FS{}, reserves: map[int32]*vfs.Reserve{}, mayFail: map[int32]chan error{}, dirs: map[int32]string{}, addrs: map[int32]string{}, nodes: map[int32]*member{}}
-	listeners := map[int32]net.Listener{}
+	listeners, host := map[int32]net.Listener{}, ownHost()
 	for id := int32(1); id <= int32(n); id++ {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := listen(t, host)
 		listeners[id], c.dirs[id], c.addrs[id] = l, t.TempDir(), l.Addr().String()
 	}
 	for id, l := range listeners {
@@ -118,6 +119,27 @@ func newClusterOf(t testing.TB, n int, segmentBytes int64) *cluster {
 		}
 	})
 	return c
+}
+
+var clusters atomic.Int32 // that this process has started
+
+// ownHost returns a loopback address for one cluster alone: no other test takes the port of a node that is down.
+func ownHost() string {
+	n := clusters.Add(1)
+	return fmt.Sprintf("127.%d.%d.%d", 1+os.Getpid()%250, n>>8, n&0xff)
+}
+
+// listen takes a free port of a loopback address, or of the usual one where the system has no other.
+func listen(t testing.TB, host string) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", host+":0")
+	if err != nil {
+		l, err = net.Listen("tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
 }
 
 func (c *cluster) all() (all []*member) {
@@ -140,9 +162,13 @@ func (c *cluster) open(id int32, mux *rafttransport.Mux, machine *toy) *Shard {
 	for other := int32(1); other <= int32(len(c.addrs)); other++ {
 		replicas = append(replicas, other)
 	}
+	search := NewSearch(c.search)
+	if search != nil {
+		search.every = 10 * time.Millisecond
+	}
 	s, err := Open(Options{
 		ID: 5, Node: id, Replicas: replicas, Dir: c.dirs[id], Mux: mux, Machines: map[byte]Machine{KindGroups: machine}, Log: log,
-		SegmentBytes: c.segmentBytes, FS: c.fs[id], Reserve: c.reserves[id], Sync: c.fs[id] != nil, diskPatience: c.patience, Level: c.level,
+		SegmentBytes: c.segmentBytes, FS: c.fs[id], Reserve: c.reserves[id], Sync: c.fs[id] != nil && !c.careless, diskPatience: c.patience, mendPatience: c.patience, Level: c.level, Search: search,
 		Fatal: func(err error) {
 			if why := c.mayFail[id]; why != nil {
 				why <- err
@@ -168,7 +194,7 @@ func (c *cluster) start(id int32, l net.Listener) *member {
 		})
 	}
 	mux := rafttransport.New(rafttransport.Config{LocalID: id, Listener: l, Peers: c.addrs, Dial: c.dial})
-	m := &member{toy: &toy{refuse: c.refuse}}
+	m := &member{cluster: c, toy: &toy{refuse: c.refuse}}
 	m.Shard = c.open(id, mux, m.toy)
 	Serve(mux, func(id uint32) *Shard {
 		if id != 5 {
@@ -187,7 +213,7 @@ func (c *cluster) start(id int32, l net.Listener) *member {
 	})
 	go func() {
 		defer close(done)
-		if err := m.Run(ctx); err != nil && m.Failed() == nil && !errors.Is(err, vfstest.ErrCrashed) {
+		if err := m.Run(ctx); err != nil && m.Failed() == nil && !errors.Is(err, vfstest.ErrCrashed) && !errors.Is(err, errForsaken) {
 			c.t.Errorf("node %d: %v", id, err)
 		}
 	}()
@@ -234,6 +260,7 @@ func (c *cluster) leader() *member {
 			return a.Leader != found.node || a.Epoch != b.Epoch
 		})
 	})
+	found.led.Store(true)
 	return found
 }
 
@@ -317,22 +344,54 @@ func (c *cluster) wait(result <-chan AppendResult) AppendResult {
 	return AppendResult{}
 }
 
-// append appends n records at m, which leads, and returns their base offset. If a busy machine
-// has made another one leader meanwhile, m takes over again first. Each batch has its own
-// producer: one that is refused then may have been written all the same.
+// append appends n records at m, which leads, and returns their base offset. Each batch has its own producer: one that is
+// refused may have been written all the same.
 func (c *cluster) append(m *member, k partition.Key, n int) int64 {
 	c.t.Helper()
 	b := records(n, "x")
 	batchtest.SetProducer(b, 1000+c.appended.Add(1), 0, 0)
-	epoch := m.Status().Epoch
-	r := c.wait(m.appending(k, b))
-	if errors.Is(r.Err, kerr.NotLeaderForPartition) && c.handTo(m.node).Status().Epoch > epoch {
-		r = c.wait(m.appending(k, b))
-	}
+	r := c.send(m, k, b)
 	if r.Err != nil {
 		c.t.Fatalf("append: %v", r.Err)
 	}
 	return r.BaseOffset
+}
+
+// send appends a batch at m, which leads, and waits for the answer.
+func (c *cluster) send(m *member, k partition.Key, b recordbatch.Batch) AppendResult {
+	c.t.Helper()
+	epoch := m.Status().Epoch
+	return c.answer(m, k, b, epoch, m.appending(k, b))
+}
+
+// answer waits for the answer to a batch that m got in an epoch. If a busy machine has made another one leader meanwhile, m takes
+// over again and gets it once more.
+func (c *cluster) answer(m *member, k partition.Key, b recordbatch.Batch, epoch int32, first <-chan AppendResult) AppendResult {
+	c.t.Helper()
+	r := c.wait(first)
+	if errors.Is(r.Err, kerr.NotLeaderForPartition) && c.handTo(m.node).Status().Epoch > epoch {
+		r = c.wait(m.appending(k, b))
+	}
+	return r
+}
+
+// again does something at m, which leads. If a busy machine has made another one leader meanwhile, m takes over again and does it once more.
+func again[T any](m *member, do func() (T, error)) (T, error) {
+	epoch := m.Status().Epoch
+	done, err := do()
+	if errors.Is(err, kerr.NotLeaderForPartition) && m.led.Load() && m.cluster.handTo(m.node).Status().Epoch > epoch {
+		return do()
+	}
+	return done, err
+}
+
+// Propose and DeleteRecords are Shard's, for a member that a test has found to lead.
+func (m *member) Propose(ctx context.Context, kind byte, cmd []byte) (any, error) {
+	return again(m, func() (any, error) { return m.Shard.Propose(ctx, kind, cmd) })
+}
+
+func (m *member) DeleteRecords(ctx context.Context, k partition.Key, to int64) (int64, error) {
+	return again(m, func() (int64, error) { return m.Shard.DeleteRecords(ctx, k, to) })
 }
 
 // contents are the batches of a partition, as one replica reads them.

@@ -10,6 +10,7 @@ import (
 // TestInstalledSnapshot brings back nodes whose next entries no other has any
 // more: one that has lost everything, and one that was away.
 func TestInstalledSnapshot(t *testing.T) {
+	t.Parallel()
 	for _, lost := range []bool{true, false} {
 		name := "away"
 		if lost {

@@ -12,11 +12,10 @@ import (
 	"lockstep/broker/internal/rafttransport"
 )
 
-// A node without data may be new in a cluster that forms, or its disk may have
-// been emptied. In that case it has forgotten what it promised: for whom it voted,
-// and which entries it said to have. Were it to vote like any other, two leaders
-// could be elected in one term, and a majority of which it is one could elect a
-// leader without entries that were acknowledged because it had them.
+// A node without data may be new in a cluster that forms, or its disk may have been emptied. In
+// that case it has forgotten what it promised: for whom it voted, and which entries it said to
+// have. Were it to vote like any other, two leaders could be elected in one term. And a majority of
+// which it is one could elect a leader without entries that were acknowledged because it had them.
 //
 // So a replica without a log first asks all others what they have (replicaState), and
 // waits until each has answered.
@@ -29,12 +28,12 @@ import (
 //     leader for the end of its log, and applies everything up to there. That includes all
 //     committed entries that it acknowledged before it lost its disk.
 //
-// In a group of two it votes at once: the other one has all that was ever committed.
+// In a group of two it votes at once: the other one has all that was ever committed. But it serves no readers before it has
+// caught up: its log ends early, and what compaction has removed may still be there.
 //
-// That it is being rebuilt is noted on the disk before anything else, so that a
-// restart in between changes nothing. While one of the others is away as well,
-// a replica without data does not take part: then the last copy of something may
-// be on the one that is away.
+// That it is being rebuilt is noted on the disk before anything else, so that a restart in between
+// changes nothing. While one of the others is away as well, a replica without data does not take
+// part. The last copy of something may be on the one that is away.
 
 const (
 	askStateFirst  = 5 * time.Millisecond // and then twice as long each time
@@ -47,21 +46,25 @@ var (
 	keyCurrentTerm = []byte("CurrentTerm")
 	keyVoteTerm    = []byte("LastVoteTerm")
 	keyVoteFor     = []byte("LastVoteCand")
-	keyRebuilding  = []byte("Rebuilding") // 1 while this replica must not vote
+	keyRebuilding  = []byte("Rebuilding") // 1 while this replica has yet to get what the others have
 )
 
 // replicaState is what a replica has of a shard.
 type replicaState struct {
-	term  uint64
-	last  uint64 // index; 1 is only the list of members with which the group forms
-	leads bool   // and has applied all of earlier terms
+	term    uint64
+	last    uint64 // index; 1 is only the list of members with which the group forms
+	leads   bool   // and has applied all of earlier terms
+	damaged bool   // waits for what others have of its log
 }
 
 func (st replicaState) encode() []byte {
 	b := binary.BigEndian.AppendUint64(nil, st.term)
 	b = binary.BigEndian.AppendUint64(b, st.last)
-	if st.leads {
+	switch {
+	case st.leads:
 		return append(b, 1)
+	case st.damaged:
+		return append(b, 2)
 	}
 	return append(b, 0)
 }
@@ -70,12 +73,15 @@ func decodeReplicaState(b []byte) (replicaState, error) {
 	if len(b) != 17 {
 		return replicaState{}, fmt.Errorf("answer of %d bytes about what a replica has", len(b))
 	}
-	return replicaState{term: binary.BigEndian.Uint64(b), last: binary.BigEndian.Uint64(b[8:]), leads: b[16] == 1}, nil
+	return replicaState{term: binary.BigEndian.Uint64(b), last: binary.BigEndian.Uint64(b[8:]), leads: b[16] == 1, damaged: b[16] == 2}, nil
 }
 
 // ReplicaState answers rafttransport.ServiceReplicaState, before Raft runs too: request shard u32;
-// answer term u64, last log index u64, leads u8.
+// answer term u64, last log index u64, and a byte: 1 leads, 2 damaged.
 func (s *Shard) ReplicaState() ([]byte, error) {
+	if s.setAside && s.waiting.Load() {
+		return nil, fmt.Errorf("state of shard %d: %w", s.id, errSetAside)
+	}
 	term, err := storedUint(s.raftLog, keyCurrentTerm)
 	if err != nil {
 		return nil, fmt.Errorf("state of shard %d: %w", s.id, err)
@@ -84,7 +90,7 @@ func (s *Shard) ReplicaState() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("state of shard %d: %w", s.id, err)
 	}
-	st := replicaState{term: term, last: max(last, s.snapshots.Newest())}
+	st := replicaState{term: term, last: max(last, s.snapshots.Newest()), damaged: s.damagedStart.Load()}
 	if l := s.leadership.Load(); l != nil {
 		st.leads = l.term == term
 	}
@@ -114,7 +120,6 @@ func (s *Shard) askReplicaState(ctx context.Context, node int32) (replicaState, 
 // reports, or as one that is rebuilt. It waits for the answers of all others, or
 // the end of ctx.
 func (s *Shard) join(ctx context.Context) (forms bool, err error) {
-	s.waiting.Store(true)
 	defer s.waiting.Store(false)
 	highest := replicaState{}
 	for _, node := range s.replicas {
@@ -126,6 +131,9 @@ func (s *Shard) join(ctx context.Context) (forms bool, err error) {
 			return false, err
 		}
 		highest.term, highest.last = max(highest.term, st.term), max(highest.last, st.last)
+	}
+	if highest.last <= 1 && s.setAside {
+		return false, errNobodyHas
 	}
 	if highest.last <= 1 {
 		return true, s.form(highest.term)
@@ -181,20 +189,20 @@ func (s *Shard) form(term uint64) error {
 
 // enter begins a replica's life in a group that exists: it gets everything, the
 // list of members too, from the leader. The term comes last: with it this replica
-// is not without data any more. In a group of two it votes at once, or nobody would ever
-// lead again.
+// is not without data any more.
 func (s *Shard) enter(term uint64) error {
-	if len(s.replicas) > 2 {
-		if err := s.raftLog.SetUint64(keyRebuilding, 1); err != nil {
-			return err
-		}
-		s.rebuilding.Store(true)
+	if err := s.raftLog.SetUint64(keyRebuilding, 1); err != nil {
+		return err
 	}
+	s.rebuilding.Store(true)
 	if err := s.spendVote(term); err != nil {
 		return err
 	}
 	return s.raftLog.SetUint64(keyCurrentTerm, term)
 }
+
+// votes reports whether this replica takes part in elections. In a group of two it always does, or nobody would ever lead again.
+func (s *Shard) votes() bool { return !s.rebuilding.Load() || len(s.replicas) == 2 }
 
 // spendVote gives this replica's vote in a term to nobody.
 func (s *Shard) spendVote(term uint64) error {
@@ -218,7 +226,7 @@ func (s *Shard) rebuild(ctx context.Context) {
 		case <-tick.C:
 		}
 		st := s.Status()
-		if st.Leader < 0 || st.Leader == s.node {
+		if st.Leader < 0 || st.Leader == s.node && !st.Ready {
 			continue
 		}
 		if st.Leader != leader || uint64(st.Epoch) != from.term {
@@ -231,8 +239,15 @@ func (s *Shard) rebuild(ctx context.Context) {
 		if st.Applied < from.last || uint64(st.Epoch) != from.term {
 			continue
 		}
-		// First what it may have had before: its vote will vouch for that.
-		err := s.synced(st.Applied)
+		// Raft counts what it has given to the state machine, which may take its time.
+		command, err := s.commandUpTo(from.last)
+		if err == nil && s.appliedIndex.Load() < command {
+			continue
+		}
+		if err == nil {
+			// What it may have had before: its vote will vouch for that.
+			err = s.synced(st.Applied)
+		}
 		if err == nil {
 			err = s.raftLog.SetUint64(keyRebuilding, 0)
 		}
@@ -242,7 +257,7 @@ func (s *Shard) rebuild(ctx context.Context) {
 		}
 		s.rebuilding.Store(false)
 		s.transport().SetVoting(true)
-		s.logger.Info("this replica has been rebuilt and votes again", "leader", leader, "applied", st.Applied)
+		s.logger.Info("this replica has been rebuilt: it serves and votes again", "leader", leader, "applied", st.Applied)
 		return
 	}
 }

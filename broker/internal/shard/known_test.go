@@ -13,6 +13,7 @@ import (
 
 // TestNewerCommandStopsTheNode: at once, and again at each start, until the newer version runs.
 func TestNewerCommandStopsTheNode(t *testing.T) {
+	t.Parallel()
 	drop := ownCommand(cmdDrop, key, 0)
 	for _, test := range []struct {
 		name string
@@ -45,6 +46,7 @@ func TestNewerCommandStopsTheNode(t *testing.T) {
 }
 
 func TestNewerSnapshotIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.append(c.leader(), key, 1)
 	c.kill(1)

@@ -6,14 +6,13 @@ import (
 	"time"
 )
 
-// maxMoments bounds what a lagClock keeps: two minutes, at four moments a
-// second; of what is older, only every second moment is kept, and so on.
+// maxMoments bounds what a lagClock keeps: two minutes, at four moments a second. Of what is older,
+// only every second moment is kept, and so on.
 const maxMoments = 512
 
-// lagClock remembers when which index was committed, to say since when a
-// replica that has a certain index lacks something. (To ask instead whether it
-// has everything, again and again, would take a replica that is a millisecond
-// behind under load for one that never catches up.)
+// lagClock remembers when which index was committed, to say since when a replica that has a certain
+// index lacks something. (It does not ask again and again whether the replica has everything. Under
+// load, one that is a millisecond behind would then seem never to catch up.)
 type lagClock struct {
 	mu      sync.Mutex
 	moments []moment // ascending, by both

@@ -3,11 +3,11 @@ package shard
 import (
 	"context"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"lockstep/broker/internal/mutant"
 	"lockstep/broker/internal/partition"
 	"lockstep/broker/internal/rafttransport"
 )
@@ -22,31 +22,17 @@ type leadership struct {
 	tidy   int64           // clock (milliseconds) when what nobody needs was last forgotten
 }
 
-// head is the end of a partition as its leader sees it.
-type head struct {
-	next      int64
-	producers partition.Producers
-	// inFlight are blobs that are not committed, by the base offsets of this
-	// partition's batches in them: where a repeated batch finds its first copy.
-	// Guarded by Shard.proposalMu.
-	inFlight map[int64]*proposal
-	markers  map[int64]int64 // by producer: the offset of its newest marker, which may be in flight
-}
-
 func (l *leadership) head(k partition.Key, p *partition.Partition) *head {
 	h := l.heads[k]
 	if h == nil {
-		h = &head{next: p.HighWatermark(), producers: p.Producers(), inFlight: map[int64]*proposal{}}
-		if mutant.Is(mutant.ForgetsProducers) {
-			h.producers = partition.Producers{}
-		}
+		h = newHead(p)
 		l.heads[k] = h
 	}
 	return h
 }
 
-// forget lets go, once an hour, of producers that the replicas forget as well, and
-// of partitions that are there no more: a leadership may last for months.
+// forget lets go, once an hour, of partitions that are there no more, or where nothing is in flight. A leadership may last
+// for months.
 func (l *leadership) forget(clock int64, exists func(partition.Key) bool) {
 	if clock-l.tidy < time.Hour.Milliseconds() {
 		return
@@ -54,18 +40,17 @@ func (l *leadership) forget(clock int64, exists func(partition.Key) bool) {
 	l.tidy = clock
 	l.forgetNoted(clock)
 	for k, h := range l.heads {
-		if !exists(k) {
+		if !exists(k) || h.idle() {
 			delete(l.heads, k)
 			continue
 		}
-		h.producers.Expire(clock)
-		h.markers = nil
+		applied := h.applied.HighWatermark()
+		maps.DeleteFunc(h.markers, func(_, offset int64) bool { return offset < applied })
 	}
 }
 
-// lead follows Raft's leadership: it begins a leadership when this node is elected
-// and everything earlier is applied, and leaves it when it is not leader any
-// more.
+// lead follows Raft's leadership. It begins a leadership when this node is elected and everything
+// earlier is applied, and leaves it when it is not leader any more.
 func (s *Shard) lead(ctx context.Context) {
 	r := s.raft()
 	for {
@@ -124,10 +109,10 @@ func (s *Shard) beginLeadership(ctx context.Context, r *raft.Raft) {
 	s.logger.Info("leading", "term", term)
 }
 
-// balance hands leadership to the shard's preferred node. It does so only when
-// that node has been in step for a while, and not soon after this one was
-// elected, so that a flapping node is left alone. A leader whose disk is full hands
-// over to one whose disk is not.
+// balance hands leadership to the shard's preferred node. It does so only when that node has been
+// in step for a while, and not soon after this one was elected. So a flapping node is left alone.
+// Nor does it hand over while it sends a snapshot. A leader whose disk is full hands over to one
+// whose disk is not. So does one that cannot send a snapshot as its log is damaged.
 func (s *Shard) balance(ctx context.Context) {
 	const every, settled = time.Second, 5
 	preferred := s.preferred()
@@ -141,10 +126,10 @@ func (s *Shard) balance(ctx context.Context) {
 		case <-tick.C:
 			tick.Next()
 		}
-		if s.leadership.Load() != nil && s.Full() {
+		if s.leadership.Load() != nil && (s.damagedLog.Swap(false) || s.Full()) {
 			s.makeWay()
 		}
-		if preferred == s.node || s.leadership.Load() == nil || !s.inStep(preferred) || s.fullPeers.has(preferred) {
+		if preferred == s.node || s.leadership.Load() == nil || !s.inStep(preferred) || s.fullPeers.has(preferred) || s.snapshotsSent.Load() > 0 {
 			steady = 0
 			continue
 		}
@@ -163,10 +148,9 @@ func (s *Shard) inStep(node int32) bool {
 	return time.Since(contact) < time.Second && match >= s.raft().CommitIndex()
 }
 
-// canTakeOver reports whether a follower may be handed the leadership: it answers, and
-// has what was committed but a moment ago. Raft takes no writes while it tries, and a
-// second transfer to a dead node, or to one that is being sent a long log, can have it
-// try until that node has it all.
+// canTakeOver reports whether a follower may be handed the leadership: it answers, and has what was
+// committed but a moment ago. Raft takes no writes while it tries. A second transfer to a node that
+// is dead, or is being sent a long log, can have it try until that node has it all.
 func canTakeOver(p Progress) bool {
 	return p.Lost == 0 && time.Since(p.LastContact) < heartbeatTimeout &&
 		(p.LagSince.IsZero() || time.Since(p.LagSince) < heartbeatTimeout)

@@ -30,7 +30,7 @@ type queuedBatch struct {
 	released func()      // see release
 	stop     func() bool // ends the watch over the caller's context
 	base     int64       // once assigned
-	head     *head       // likewise
+	head     *head       // the same
 
 	transaction *InTransaction // AppendRequest.Transaction
 
@@ -82,7 +82,7 @@ type queue struct {
 	mu    sync.Mutex
 	items []*queuedBatch
 	bytes atomic.Int64  // changes with mu held
-	room  chan struct{} // closed and made anew when bytes shrink; nil when nobody waits
+	room  chan struct{} // closed and made again when bytes shrink; nil when nobody waits
 
 	filled chan struct{} // holds a value while there may be items
 }

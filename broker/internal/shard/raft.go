@@ -52,7 +52,7 @@ func (s *Shard) startRaft(ctx context.Context) (*raft.Raft, error) {
 		return nil, err
 	}
 	forms, t := false, s.transport()
-	t.SetVoting(exists && !s.rebuilding.Load()) // what comes now must not wait for Raft and get a vote then
+	t.SetVoting(exists && s.votes()) // what comes now must not wait for Raft and get a vote then
 	s.entriesFrom = t
 	if !exists {
 		if forms, err = s.join(ctx); err != nil {
@@ -64,13 +64,13 @@ func (s *Shard) startRaft(ctx context.Context) (*raft.Raft, error) {
 		t.SyncBefore(s.synced)
 	}
 	t.ReuseEntries(s.raftLog.HoldNewest)
-	t.SetVoting(!s.rebuilding.Load())
+	t.SetVoting(s.votes())
 	c.HeartbeatTimeout = s.firstTimeout(forms)
 	c.ElectionTimeout = c.HeartbeatTimeout
 	s.brought = 0
 	s.cut.Store(false)
 	s.raftLog.HeadersOnly(true) // NewRaft looks at every entry above the snapshot
-	r, err := raft.NewRaft(c, fsm{s}, watchedLog{s.raftLog, s}, watchedLog{s.raftLog, s}, s.snapshots, scanning{t, s.raftLog})
+	r, err := raft.NewRaft(c, fsm{s}, watchedLog{s.raftLog, s}, watchedLog{s.raftLog, s}, s.snapshots, sending{scanning{t, s.raftLog}, s})
 	s.raftLog.HeadersOnly(false) // also when that has failed
 	if err != nil {
 		return nil, err
@@ -79,8 +79,8 @@ func (s *Shard) startRaft(ctx context.Context) (*raft.Raft, error) {
 	return r, nil
 }
 
-// scanning ends HeadersOnly where NewRaft has looked at the log and not yet started
-// Raft's goroutines, which need whole entries: there it sets the heartbeat handler.
+// scanning ends HeadersOnly where NewRaft has looked at the log and not yet started Raft's
+// goroutines, which need whole entries. NewRaft sets the heartbeat handler there.
 type scanning struct {
 	*rafttransport.ShardTransport
 	log *shardlog.Log

@@ -21,10 +21,9 @@ const (
 	readRoundPause = 25 * time.Millisecond
 )
 
-// ReadIndex returns once this replica has applied everything that was
-// acknowledged anywhere when it was called, which the leader verifies with a
-// majority (Raft dissertation, section 6.4). It tries until ctx ends, also
-// across changes of leader; the error is then kerr.NotLeaderForPartition.
+// ReadIndex returns once this replica has applied everything that was acknowledged anywhere when it
+// was called. The leader verifies that with a majority (Raft dissertation, section 6.4). It tries
+// until ctx ends, also across changes of leader; the error is then kerr.NotLeaderForPartition.
 // Concurrent calls share their questions.
 func (s *Shard) ReadIndex(ctx context.Context) error {
 	for {

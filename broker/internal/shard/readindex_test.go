@@ -14,6 +14,7 @@ import (
 // one leader is seen on every node after a read index, also when it is asked
 // for while the next one is being elected.
 func TestReadIndexAcrossLeaders(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	written := int64(0)
 	for range 4 {
@@ -68,6 +69,7 @@ func TestReadIndexOfALonelyLeader(t *testing.T) {
 // leader does. Whoever has seen it there sees it everywhere after a read index, on
 // the leader too.
 func TestReadIndexCoversWhatFollowersShow(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	c.append(leader, key, 1)
@@ -77,7 +79,7 @@ func TestReadIndexCoversWhatFollowersShow(t *testing.T) {
 	leader.toy.mu.Unlock()
 	release := sync.OnceFunc(func() { close(held) })
 	defer release()
-	go leader.Propose(context.Background(), KindGroups, []byte{1}) //nolint:errcheck // held up
+	go leader.Shard.Propose(context.Background(), KindGroups, []byte{1}) //nolint:errcheck // held up
 	<-applying
 	result := leader.appending(key, records(1, "x"))
 	for _, m := range c.all() {
@@ -106,6 +108,7 @@ func TestReadIndexCoversWhatFollowersShow(t *testing.T) {
 // TestReadIndexOfAnIdleShard: a restarted node leads, and the newest thing it has replayed
 // is no command. Followers must not wait for that.
 func TestReadIndexOfAnIdleShard(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.append(c.leader(), key, 3)
 	c.handTo(1)

@@ -70,8 +70,10 @@ func (c *cluster) member(id int32) *member {
 // leaders' logs still hold, are all there again on a node that was emptied, while
 // others go on writing, and also if who sends or who receives is killed meanwhile.
 func TestWipedNodeIsRebuilt(t *testing.T) {
+	t.Parallel()
 	for _, killed := range []string{"nobody", "receiver", "sender"} {
 		t.Run("killed "+killed, func(t *testing.T) {
+			t.Parallel()
 			c := newClusterOf(t, 3, small)
 			leader := c.leader()
 			keys := []partition.Key{key}
@@ -80,7 +82,7 @@ func TestWipedNodeIsRebuilt(t *testing.T) {
 			}
 			for range 6 {
 				for _, k := range keys {
-					if r := c.wait(leader.appending(k, records(20, "some text that takes place in a segment"))); r.Err != nil {
+					if r := c.send(leader, k, records(20, "some text that takes place in a segment")); r.Err != nil {
 						t.Fatal(r.Err)
 					}
 				}
@@ -166,22 +168,44 @@ func (c *cluster) nobodyLeads(why string) {
 }
 
 // TestWipedNodeOfTwo: a group of two needs both to elect a leader, also when one of them
-// has lost its disk, whoever led.
+// has lost its disk, whoever led. Readers are not told of what the emptied one has before that is all.
 func TestWipedNodeOfTwo(t *testing.T) {
+	t.Parallel()
 	for _, led := range []bool{false, true} {
 		t.Run(fmt.Sprintf("led=%v", led), func(t *testing.T) {
-			c := newCluster(t, 2)
+			t.Parallel()
+			c := newClusterOf(t, 2, small)
 			leader := c.leader()
-			c.append(leader, key, 10)
-			c.agree(key, 10)
+			c.fill(leader, key, 20)
+			hw := leader.LogEnd(key)
+			c.agree(key, hw)
 			wiped := leader.node
 			if !led {
 				wiped = c.follower(leader).node
 			}
+			slow := &throttle{addr: c.addrs[wiped]}
+			slow.on.Store(true)
+			c.dial = slow.dial
 			c.wipe(wiped)
-			c.start(wiped, nil)
+			c.kill(3 - wiped) // so that it dials anew
+			c.start(3-wiped, nil)
+			m, incomplete := c.start(wiped, nil), 0
+			eventually(t, "the emptied node is complete", func() bool {
+				if m.Status().Incomplete() {
+					incomplete++
+					return false
+				}
+				if end := m.LogEnd(key); end < hw {
+					t.Fatalf("it says to be complete, and ends at offset %d of %d", end, hw)
+				}
+				return true
+			})
+			if incomplete == 0 {
+				t.Error("it was complete at once: the test does not test")
+			}
+			slow.on.Store(false)
 			c.append(c.leader(), key, 1)
-			c.agree(key, 11)
+			c.agree(key, hw+1)
 		})
 	}
 }
@@ -190,6 +214,7 @@ func TestWipedNodeOfTwo(t *testing.T) {
 // on one that has lost it. The third, which never had it, must not be elected by
 // the one that forgot.
 func TestWipedNodeDoesNotVote(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		seen bool // the wiped node has seen the leader before that dies
@@ -199,6 +224,7 @@ func TestWipedNodeDoesNotVote(t *testing.T) {
 }
 
 func testWipedVote(t *testing.T, seen bool) {
+	t.Parallel()
 	c := newClusterOf(t, 3, small)
 	leader := c.leader()
 	c.append(leader, key, 10)
@@ -261,6 +287,7 @@ func testWipedVote(t *testing.T, seen bool) {
 // committed. It comes back when its peers have dropped what it would need, and
 // the snapshot that it is sent is below its last entry (hashicorp/raft #697).
 func TestDivergentFollower(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 3, small)
 	old := c.leader()
 	c.append(old, key, 10)
@@ -275,7 +302,7 @@ func TestDivergentFollower(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	last := old.raft().LastIndex()
 	for range 400 {
-		go old.Propose(ctx, KindGroups, []byte("never committed")) //nolint:errcheck // as it says
+		go old.Shard.Propose(ctx, KindGroups, []byte("never committed")) //nolint:errcheck // as it says
 	}
 	eventually(t, "it has written much", func() bool { return old.raft().LastIndex() > last+300 })
 	last = old.raft().LastIndex()

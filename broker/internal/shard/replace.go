@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"lockstep/broker/internal/checksum"
 	"lockstep/broker/internal/partition"
 	"lockstep/broker/internal/rafttransport"
+	"lockstep/broker/internal/reuse"
 )
 
 // Records are replaced (partition/replace.go) by one goroutine of the leader at a time. It reads what it
@@ -50,13 +52,23 @@ func (s *Shard) Replace(ctx context.Context, choose func() ([]partition.Replacem
 			all, err = s.replaceSome(l, all)
 		}
 	}
+	if damaged := (*partition.DamagedError)(nil); errors.As(err, &damaged) {
+		return s.mend(ctx, l, damaged)
+	}
 	return err
 }
 
 // replaceSome writes an entry with the first replacements, and returns the others.
 func (s *Shard) replaceSome(l *leadership, all []partition.Replacement) (rest []partition.Replacement, err error) {
 	start, most := time.Now(), s.pace.entryBytes()
-	blob := partition.AppendReplacingHeader(nil, int32(l.term), start.UnixMilli())
+	size := partition.BlobHeaderLen + all[0].Size()
+	for _, r := range all[1:] {
+		if size+r.Size() > most {
+			break
+		}
+		size += r.Size()
+	}
+	blob := partition.AppendReplacingHeader(reuse.Get(size)[:0], int32(l.term), start.UnixMilli())
 	for n := 0; len(all) > 0 && (n == 0 || len(blob)+all[0].Size() <= most); n++ {
 		if s.set.Existing(all[0].Key) == nil { // deleted meanwhile
 			all = all[1:]
@@ -81,6 +93,8 @@ func (s *Shard) replaceSome(l *leadership, all []partition.Replacement) (rest []
 // proposeReplacement returns when the outcome is known, or can only be seen by a later leadership. That one
 // begins when everything before is applied.
 func (s *Shard) proposeReplacement(l *leadership, blob []byte) error {
+	ref := s.blobs.Lend(blob, blob)
+	defer s.blobs.Forget(ref)
 	future := s.raft().ApplyLog(raft.Log{Data: blob, Extensions: checksum.Attach(checksum.Of(blob))}, enqueueTimeout)
 	settled := settle(future)
 	tick := time.NewTicker(leadAgainAfter)
@@ -89,6 +103,7 @@ func (s *Shard) proposeReplacement(l *leadership, blob []byte) error {
 		select {
 		case err := <-settled:
 			if err == nil {
+				ref.Release()
 				err, _ = future.Response().(error)
 			}
 			return proposeError(err)

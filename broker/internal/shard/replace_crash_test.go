@@ -2,6 +2,7 @@ package shard
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -11,11 +12,15 @@ import (
 )
 
 // TestReplacementAcrossEveryCrash loses power after each single operation on a shard's disk. The shard appends, removes
-// batches, writes old ones again, takes snapshots and drops segments. The next start has all that was acknowledged, and
+// batches, gathers and writes old ones again, takes snapshots and drops segments. The next start has all that was acknowledged, and
 // nothing that was removed.
 func TestReplacementAcrossEveryCrash(t *testing.T) {
-	points, dropped := 0, 0
-	for operations := 0; ; operations++ {
+	t.Parallel()
+	points, dropped, gathered, step := 0, 0, 0, 1
+	if testing.Short() {
+		step = 10 // one goroutine does it all: the race detector has nothing to find in each point
+	}
+	for operations := 0; ; operations += step {
 		mem, rng := vfstest.NewMem(), rand.New(rand.NewPCG(uint64(operations), 1))
 		var disk fuse
 		disk.FS = vfstest.Faulty(mem, disk.burn)
@@ -27,6 +32,7 @@ func TestReplacementAcrossEveryCrash(t *testing.T) {
 		if s.Storage().FirstIndex > 1 {
 			dropped++
 		}
+		gathered = max(gathered, k.gathered)
 		disk.light(-1)
 		s.raftLog.Close() //nolint:errcheck // it may have failed
 		if rng.IntN(4) == 0 {
@@ -48,8 +54,8 @@ func TestReplacementAcrossEveryCrash(t *testing.T) {
 			break
 		}
 	}
-	t.Logf("%d crash points, segments had gone at %d of them", points, dropped)
-	if points < 300 || dropped < points/5 {
+	t.Logf("%d crash points, segments had gone at %d of them, %d rows were gathered", points, dropped, gathered)
+	if points*step < 300 || dropped < points/5 || gathered < 3 {
 		t.Error("the test does not test")
 	}
 }
@@ -65,7 +71,8 @@ type held struct {
 type keeper struct {
 	t *testing.T
 	writer
-	want map[partition.Key]*held
+	want     map[partition.Key]*held
+	gathered int // rows
 }
 
 func (k *keeper) work() {
@@ -83,6 +90,8 @@ func (k *keeper) work() {
 		switch {
 		case i%5 == 4:
 			k.thin([]partition.Key{key, quietKey}[i/5%2])
+		case i%10 == 3 || i%10 == 6:
+			k.gather()
 		case i%10 == 7:
 			k.advance(&k.want[key].start, k.want[key].end-20)
 		case i%10 == 8:
@@ -93,6 +102,15 @@ func (k *keeper) work() {
 			k.snapshot()
 		}
 	}
+}
+
+// gather writes rows of runs again, each as one.
+func (k *keeper) gather() {
+	k.replace(func() (all []partition.Replacement, err error) {
+		all, _, err = joined(k.s.set.Gatherer(partition.Entries{To: math.MaxUint64}), k.s.set.All(), make([]byte, 2*600))
+		k.gathered += len(all)
+		return all, err
+	})
 }
 
 // thin removes every third batch that is older than the newest.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,7 +18,7 @@ import (
 )
 
 // newClusterAt starts three nodes of a cluster with a level.
-func newClusterAt(t *testing.T, level int, segmentBytes int64) (c *cluster, raise *atomic.Int32) {
+func newClusterAt(t testing.TB, level int, segmentBytes int64) (c *cluster, raise *atomic.Int32) {
 	c = newClusterOf(t, 3, segmentBytes)
 	for id := range c.dirs {
 		c.kill(id)
@@ -52,6 +51,7 @@ func thinned(r partition.Stored, k partition.Key, keep func(recordbatch.Batch) b
 // TestReplace: records that are replaced, some by nothing, are the same on all replicas, whatever happens to
 // these, and who asks for one that is gone gets the next.
 func TestReplace(t *testing.T) {
+	t.Parallel()
 	c, level := newClusterAt(t, 2, small)
 	leader, ctx := c.leader(), context.Background()
 	c.fill(leader, key, 3)
@@ -116,10 +116,7 @@ func TestReplace(t *testing.T) {
 		same()
 	}
 	emptied := c.follower(c.leader()).node
-	c.kill(emptied)
-	if err := os.RemoveAll(c.dirs[emptied]); err != nil {
-		t.Fatal(err)
-	}
+	c.wipe(emptied)
 	c.start(emptied, nil)
 	c.rebuilt(emptied)
 	same()
@@ -135,6 +132,7 @@ func bytesOf(all []recordbatch.Batch) [][]byte {
 
 // TestReplaceRefuses what would lose more than it says.
 func TestReplaceRefuses(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, small)
 	leader := c.leader()
 	for range 3 {
@@ -168,6 +166,7 @@ func TestReplaceRefuses(t *testing.T) {
 // TestReplaceAcrossLeaders: leaders change while records are replaced again and again. What one has removed
 // never comes back, though the next one reads what it finds.
 func TestReplaceAcrossLeaders(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, small)
 	leader := c.leader()
 	for range 40 {

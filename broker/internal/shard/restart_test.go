@@ -39,6 +39,7 @@ func (c *cluster) opened(id int32) (*Shard, *toy) {
 // TestWhatIsShownHasBeenNoted: a node that is killed between two entries that it
 // applies together has noted the first, which readers may have seen.
 func TestWhatIsShownHasBeenNoted(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.leader()
 	c.append(m, key, 3)
@@ -67,11 +68,12 @@ func TestWhatIsShownHasBeenNoted(t *testing.T) {
 }
 
 func TestRestartShowsWhatWasServed(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	for i := range int32(20) {
 		c.append(leader, key, 2)
-		if r := c.wait(leader.appending(key, idempotent(1, 8, i))); r.Err != nil {
+		if r := c.send(leader, key, idempotent(1, 8, i)); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
@@ -109,6 +111,7 @@ func TestRestartShowsWhatWasServed(t *testing.T) {
 }
 
 func TestRestartOfAll(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	for round := range int64(2) {
 		leader := c.leader()
@@ -130,6 +133,7 @@ func TestRestartOfAll(t *testing.T) {
 // TestKillImage opens a copy of a running node's directory: what the operating
 // system has when the process is killed.
 func TestKillImage(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	m := c.leader()
 	for range 30 {
@@ -148,10 +152,11 @@ func TestKillImage(t *testing.T) {
 }
 
 func TestSnapshotAndRestart(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	for i := range int32(10) {
-		if r := c.wait(leader.appending(key, idempotent(3, 8, 3*i))); r.Err != nil {
+		if r := c.send(leader, key, idempotent(3, 8, 3*i)); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 	}
@@ -176,6 +181,7 @@ func TestSnapshotAndRestart(t *testing.T) {
 }
 
 func TestRestartOnASnapshot(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	c.append(leader, key, 4)
@@ -261,6 +267,7 @@ func kept(t *testing.T, s *Shard, all []sent) (acknowledged int) {
 }
 
 func TestLossOfTheLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	answers := c.storm(leader, nil)
@@ -286,6 +293,7 @@ func TestLossOfTheLeader(t *testing.T) {
 
 // TestLeaderWithoutAQuorum keeps a leader alive that nobody follows any more.
 func TestLeaderWithoutAQuorum(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	c.append(leader, key, 1)
@@ -309,6 +317,7 @@ func TestLeaderWithoutAQuorum(t *testing.T) {
 }
 
 func TestTransferUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	answers := c.storm(leader, nil)
@@ -331,6 +340,7 @@ func TestTransferUnderLoad(t *testing.T) {
 // TestTransferThatFails: Raft refuses proposals and barriers while it hands its
 // leadership over. When that fails the shard must take writes again.
 func TestTransferThatFails(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	c.append(leader, key, 1)
@@ -358,6 +368,7 @@ func TestTransferThatFails(t *testing.T) {
 }
 
 func TestStepDown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	leader.StepDown()
@@ -377,6 +388,7 @@ func TestStepDown(t *testing.T) {
 // TestStopUnderLoad: Raft leaves proposals that it has not looked at
 // unanswered when it is shut down; their batches must be answered all the same.
 func TestStopUnderLoad(t *testing.T) {
+	t.Parallel()
 	for range 5 {
 		c := newCluster(t, 1)
 		m := c.leader()

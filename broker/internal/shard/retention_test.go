@@ -41,9 +41,10 @@ func (c *cluster) freed(m *member, below uint64) {
 // replica's disk, readers of what is gone are told where the log begins, and
 // everything else is as before, also after a restart.
 func TestRetentionFreesSegments(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 3, small)
 	leader := c.leader()
-	if r := c.wait(leader.appending(key, idempotent(1, 8, 0))); r.Err != nil {
+	if r := c.send(leader, key, idempotent(1, 8, 0)); r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	c.fill(leader, key, 6)
@@ -87,10 +88,10 @@ func TestRetentionFreesSegments(t *testing.T) {
 		c.agree(key, hw)
 	}
 	// The producer that wrote what is gone is still known.
-	if r := c.wait(c.leader().appending(key, idempotent(1, 8, 0))); r.Err != nil || r.BaseOffset != 0 {
+	if r := c.send(c.leader(), key, idempotent(1, 8, 0)); r.Err != nil || r.BaseOffset != 0 {
 		t.Errorf("a repeated batch: %+v", r)
 	}
-	if r := c.wait(c.leader().appending(key, idempotent(1, 8, 1))); r.Err != nil || r.BaseOffset != hw {
+	if r := c.send(c.leader(), key, idempotent(1, 8, 1)); r.Err != nil || r.BaseOffset != hw {
 		t.Errorf("its next batch: %+v, want offset %d", r, hw)
 	}
 }
@@ -98,6 +99,7 @@ func TestRetentionFreesSegments(t *testing.T) {
 // TestDropFreesSegments: the data of a deleted topic goes, that of its neighbour
 // stays, and what is empty needs nothing.
 func TestDropFreesSegments(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 1, small)
 	m := c.leader()
 	other := partition.Key{Topic: partition.TopicID{9}}
@@ -128,6 +130,7 @@ func TestDropFreesSegments(t *testing.T) {
 // TestDropBeforeItsIndex: a topic is deleted after a snapshot that knows it, and before the index of its last segment is
 // written, which the next start reads together with that snapshot.
 func TestDropBeforeItsIndex(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 1, small)
 	m := c.leader()
 	stays := partition.Key{Topic: partition.TopicID{9}}
@@ -151,6 +154,7 @@ func TestDropBeforeItsIndex(t *testing.T) {
 }
 
 func TestRetain(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader, ctx := c.leader(), context.Background()
 	for range 10 {
@@ -192,6 +196,7 @@ func TestRetain(t *testing.T) {
 // TestParkedReaderIsWoken: who waits below a log start that moves is not left
 // waiting.
 func TestParkedReaderIsWoken(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	leader := c.leader()
 	c.append(leader, key, 10)
@@ -219,6 +224,7 @@ func TestParkedReaderIsWoken(t *testing.T) {
 // TestFollowerBehindWhatWasDropped comes back to leaders that have nothing of
 // what it needs next: it is sent the state and the segments that are left.
 func TestFollowerBehindWhatWasDropped(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 3, small)
 	leader := c.leader()
 	c.append(leader, key, 10)
@@ -246,6 +252,7 @@ func TestFollowerBehindWhatWasDropped(t *testing.T) {
 // TestOlderSnapshot: a leader that has not heard how much a replica has may send it a snapshot
 // from before that. Nobody sees the replica go back.
 func TestOlderSnapshot(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.append(c.leader(), key, 10)
 	c.kill(1)
@@ -274,6 +281,7 @@ func TestOlderSnapshot(t *testing.T) {
 
 // TestNoSnapshotOfAReplayedState: Raft would give it too low an index.
 func TestNoSnapshotOfAReplayedState(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.append(c.leader(), key, 10)
 	c.kill(1)

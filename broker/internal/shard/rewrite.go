@@ -2,9 +2,8 @@ package shard
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"lockstep/broker/internal/partition"
@@ -20,10 +19,6 @@ import (
 const (
 	// mostReferences is how many bytes references to stretches take, before old ones are joined by being moved.
 	mostReferences = 32 << 20
-	// joinedBytes is the size up to which neighbouring runs become one, and joinedTime how many milliseconds
-	// may lie between their arrivals: they reach the end of their retention together.
-	joinedBytes = 64 << 10
-	joinedTime  = 60_000
 	// windowSegments is how many segments of live records are moved before the old ones are freed.
 	windowSegments = 4
 )
@@ -54,6 +49,9 @@ func (s *Shard) Rewrite(ctx context.Context) error {
 		err := s.empty(ctx, old, room)
 		if room != plenty {
 			s.pace.tight.Unlock()
+		}
+		if errors.Is(err, errMended) {
+			continue
 		}
 		if err != nil || len(old) == 0 {
 			return err
@@ -148,8 +146,8 @@ func halfDead(segments []shardlog.Segment, live map[uint64]partition.Live, segme
 	return segments[:n]
 }
 
-// cheapest returns the oldest segments to be emptied on a disk that is short of room: the fewest of which an
-// eighth is dead, if there is room for the rest.
+// cheapest returns the oldest segments to be emptied on a disk that is short of room. They are the
+// fewest of which an eighth is dead, if there is room for the rest.
 func cheapest(segments []shardlog.Segment, live map[uint64]partition.Live, room int64) []shardlog.Segment {
 	all, alive := int64(0), int64(0)
 	for i, seg := range segments {
@@ -163,8 +161,8 @@ func cheapest(segments []shardlog.Segment, live map[uint64]partition.Live, room 
 	return nil
 }
 
-// joinable returns the oldest segments to be emptied so that there are fewer references: a quarter of them, of
-// whose stretches at most half would be left. spans counts these.
+// joinable returns the oldest segments to be emptied so that there are fewer references. They are a
+// quarter of all, and at most half of their stretches would be left. spans counts these.
 func joinable(segments []shardlog.Segment, live map[uint64]partition.Live, spans func(from, below uint64) int) []shardlog.Segment {
 	n := (len(segments) + 3) / 4
 	for ; n > 0 && len(segments) >= n; segments = segments[n:] {
@@ -211,51 +209,11 @@ func (m *mover) choose() (all []partition.Replacement, err error) {
 			if p.LogStart() > span.From || m.s.set.Existing(span.Key) != p {
 				continue // retention has taken it
 			}
-			return nil, fmt.Errorf("write old records again: %w", err)
+			return nil, &partition.DamagedError{Key: span.Key, From: span.From, To: span.From + 1, Why: err}
 		}
 		if span.From = r.To; r.Index >= m.from && r.Index < m.below {
 			j.add(span.Key, r)
 		}
 	}
 	return j.all, nil
-}
-
-// joiner makes replacements of runs as they are, but for small neighbours, which it joins.
-type joiner struct {
-	all    []partition.Replacement
-	bytes  int
-	oldest int64 // arrival in the last replacement
-	own    bool  // its memory is not the log's
-}
-
-func (j *joiner) add(k partition.Key, r partition.Stored) {
-	j.bytes += len(r.Batches)
-	if len(j.all) == 0 || !j.joins(k, r) {
-		j.all = append(j.all, partition.Replacement{Key: k, From: r.From, To: r.To, Arrived: r.Arrived, Batches: r.Batches})
-		j.oldest, j.own = r.Arrived, false
-		return
-	}
-	last := &j.all[len(j.all)-1]
-	last.To = r.To
-	switch {
-	case len(r.Batches) == 0:
-	case len(last.Batches) == 0:
-		last.Arrived, last.Batches, j.oldest = r.Arrived, r.Batches, r.Arrived
-	default:
-		if !j.own {
-			last.Batches, j.own = slices.Grow(slices.Clip(last.Batches), joinedBytes), true
-		}
-		last.Batches = append(last.Batches, r.Batches...)
-		last.Arrived, j.oldest = max(last.Arrived, r.Arrived), min(j.oldest, r.Arrived)
-	}
-}
-
-// joins reports whether a run and the last one become one. Offsets without records belong to any.
-func (j *joiner) joins(k partition.Key, r partition.Stored) bool {
-	last := j.all[len(j.all)-1]
-	if last.Key != k || last.To != r.From {
-		return false
-	}
-	return len(last.Batches) == 0 || len(r.Batches) == 0 || len(last.Batches)+len(r.Batches) <= joinedBytes &&
-		max(last.Arrived, r.Arrived)-min(j.oldest, r.Arrived) <= joinedTime
 }

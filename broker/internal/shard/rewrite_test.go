@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +18,7 @@ import (
 // them. They are the same on every replica, also on one that was away, on one whose disk was emptied,
 // and after a restart.
 func TestQuietPartitionsFreeTheLog(t *testing.T) {
+	t.Parallel()
 	c := newClusterOf(t, 3, small)
 	for id := range c.dirs {
 		c.kill(id)
@@ -96,10 +96,7 @@ func TestQuietPartitionsFreeTheLog(t *testing.T) {
 	}
 	c.start(away, nil)
 	same(c.member(away))
-	c.kill(away)
-	if err := os.RemoveAll(c.dirs[away]); err != nil {
-		t.Fatal(err)
-	}
+	c.wipe(away)
 	c.start(away, nil)
 	c.rebuilt(away)
 	same(c.member(away))
@@ -114,6 +111,7 @@ func TestQuietPartitionsFreeTheLog(t *testing.T) {
 // TestLargeQuietPartition: a partition that stays, written beside one whose records go, leaves at most twice
 // the live records and three segments on each disk, though it is much larger than a segment.
 func TestLargeQuietPartition(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, small)
 	leader, ctx := c.leader(), context.Background()
 	for i := range 600 {
@@ -123,7 +121,7 @@ func TestLargeQuietPartition(t *testing.T) {
 			c.append(leader, key, 100)
 		}
 	}
-	want := contents(t, leader.Shard, quietKey)
+	want, end := contents(t, leader.Shard, quietKey), leader.LogEnd(quietKey)
 	bound := func(m *member) int64 { return 2*(m.Partition(key).Size()+m.Partition(quietKey).Size()) + 3*small }
 	if _, err := leader.DeleteRecords(ctx, key, leader.LogEnd(key)-40); err != nil {
 		t.Fatal(err)
@@ -138,17 +136,22 @@ func TestLargeQuietPartition(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			return m.Storage().LogBytes <= bound(m)
+			return m.LogEnd(quietKey) == end && m.Storage().LogBytes <= bound(m)
 		})
+	}
+	eventually(t, "nothing is to be written again", func() bool { return len(c.leader().toRewrite(plenty)) == 0 })
+	c.append(c.leader(), key, 1) // who has it has applied everything before
+	c.agree(key, c.leader().LogEnd(key))
+	for _, m := range c.all() {
 		if got := contents(t, m.Shard, quietKey); !slices.EqualFunc(got, want, func(a, b recordbatch.Batch) bool { return bytes.Equal(a, b) }) {
 			t.Errorf("node %d has other records", m.node)
 		}
 	}
-	eventually(t, "nothing is to be written again", func() bool { return len(c.leader().toRewrite(plenty)) == 0 })
 }
 
 // TestGroupsBesideQuietPartition: what groups commit fills segments after the last records. These are no reason to keep it.
 func TestGroupsBesideQuietPartition(t *testing.T) {
+	t.Parallel()
 	c, _ := newClusterAt(t, 3, small)
 	leader := c.leader()
 	c.append(leader, quietKey, 5)
@@ -170,6 +173,9 @@ func TestGroupsBesideQuietPartition(t *testing.T) {
 			}
 			return m.Storage().Segments <= 4
 		})
+	}
+	c.agree(quietKey, 5) // a replica that was behind may have been sent a snapshot
+	for _, m := range c.all() {
 		if got := contents(t, m.Shard, quietKey); !slices.EqualFunc(got, want, func(a, b recordbatch.Batch) bool { return bytes.Equal(a, b) }) {
 			t.Errorf("node %d has other records", m.node)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -70,6 +71,8 @@ func (c *cluster) led(do func(leader *member) error) {
 		return err == nil
 	})
 }
+
+// The tests of full disks run alone: a leader has to hear in time that its followers have no room.
 
 // TestFullDisks: what frees room works on a full disk, and records are taken again by themselves,
 // whether the leader has no room or most of its followers.
@@ -183,4 +186,40 @@ func TestOneFullDisk(t *testing.T) {
 	if full.Failed() != nil || !slices.Contains(c.all(), full) {
 		t.Errorf("failed: %v", full.Failed())
 	}
+}
+
+// TestFullDiskWithDamage: a disk has no room for a damaged log and for a new one beside it. The replica waits, and goes on when the
+// damaged one is deleted.
+func TestFullDiskWithDamage(t *testing.T) {
+	c := newClusterOf(t, 3, small)
+	const large = 1 << 30
+	disks := c.sized(map[int32]int64{1: large, 2: large, 3: large})
+	c.fill(c.leader(), key, 12)
+	c.agree(key, c.leader().LogEnd(key))
+	damaged := c.follower(c.leader()).node
+	dir := c.dirs[damaged]
+	c.kill(damaged)
+	disk := disks[damaged]
+	if err := disk.Remove(filepath.Join(dir, "5", "stable")); err != nil {
+		t.Fatal(err)
+	}
+	total, left := disk.Room("")
+	disk.Limit(total - left + 6*small)
+	c.start(damaged, nil)
+	eventually(t, "the disk is full", func() bool { return c.member(damaged).Status().Rebuilding && c.reserves[damaged].Low() })
+	if st := c.member(damaged).Status(); !st.Rebuilding || c.member(damaged).Failed() != nil {
+		t.Fatalf("%+v, %v: the test does not test", st, c.member(damaged).Failed())
+	}
+	for _, sub := range []string{"", "snapshots"} {
+		aside := filepath.Join(dir, "5.damaged", sub)
+		names, err := disk.ReadDir(aside)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range names {
+			disk.Remove(filepath.Join(aside, name)) //nolint:errcheck // one is a directory
+		}
+	}
+	c.rebuilt(damaged)
+	c.agree(key, c.leader().LogEnd(key))
 }

@@ -25,9 +25,9 @@ const (
 	// maxInFlightBytes is how many bytes of blobs may wait before another one has to. What
 	// is in flight lies in the memory of all replicas.
 	maxInFlightBytes = 1 << 20
-	// worthwhile is the size in bytes to which a blob grows first while others, of
-	// whatever size, wait for their commit: one if that takes no disk, or two.
-	// Each costs three nodes some 15 system calls and as many wake-ups.
+	// worthwhile is the size in bytes to which a blob grows first while others, of whatever size,
+	// wait for their commit. It waits for one if that takes no disk, and else for two. Each costs
+	// three nodes some 15 system calls and as many wake-ups.
 	worthwhile = 64 << 10
 	// enqueueTimeout is how long Raft may take to accept a proposal.
 	enqueueTimeout = 10 * time.Second
@@ -159,6 +159,7 @@ func (s *Shard) stamp(l *leadership, prop *proposal, p *queuedBatch, clock int64
 		return false
 	}
 	h := l.head(p.key, s.set.GetOrCreate(p.key))
+	h.know(p.batch.ProducerID())
 	if _, marker := p.batch.Marker(); marker {
 		return s.stampMarker(l, prop, h, p, clock)
 	}
@@ -304,7 +305,7 @@ func (s *Shard) answerProposal(prop *proposal, err error) {
 	if err != nil {
 		// What comes next was stamped on top of this: the leadership is void, before
 		// anybody hears of it and asks who leads. If this node still leads it
-		// takes it anew.
+		// takes it again.
 		s.endLeadership(prop.leadership)
 	}
 	s.tell(append(prop.batches, repeats...), err)

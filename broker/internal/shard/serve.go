@@ -36,6 +36,10 @@ func Serve(mux *rafttransport.Mux, find func(id uint32) *Shard) {
 	handle(rafttransport.ServiceApplied, 12, func(ctx context.Context, s *Shard, rest []byte) ([]byte, error) {
 		return nil, s.awaitApplied(ctx, binary.BigEndian.Uint64(rest))
 	})
+	handle(rafttransport.ServiceRun, 48, func(ctx context.Context, s *Shard, rest []byte) ([]byte, error) { return s.serveRun(ctx, rest) })
+	handle(rafttransport.ServiceEntry, 12, func(_ context.Context, s *Shard, rest []byte) ([]byte, error) {
+		return s.serveEntry(binary.BigEndian.Uint64(rest))
+	})
 	handle(rafttransport.ServiceEndTopics, atLeastShard, func(ctx context.Context, s *Shard, topics []byte) ([]byte, error) {
 		return nil, s.serveEnd(ctx, topics)
 	})

@@ -27,7 +27,7 @@ import (
 const (
 	// cacheBytes is how much of the newest entries stays in memory for readers at the end.
 	cacheBytes = 512 << 10
-	// neededBytes is the same for Raft: what it has not applied, or not brought to followers that
+	// neededBytes is the same for Raft. What it has not applied, or not brought to followers that
 	// answer, it would have to read from the file again.
 	neededBytes = 8 << 20
 )
@@ -48,10 +48,15 @@ type Options struct {
 	// retention can give space back. A snapshot is due after as many bytes of blobs: it is what a
 	// restart has to replay, and what holds freed segments back.
 	SegmentBytes int64
-	FS           vfs.FS        // nil: the operating system's
-	Reserve      *vfs.Reserve  // of the disk; nil: there always is room
-	Pace         *Pace         // shared by the node's shards; nil: its own
+	FS           vfs.FS       // nil: the operating system's
+	Reserve      *vfs.Reserve // of the disk; nil: there always is room
+	Pace         *Pace        // shared by the node's shards; nil: its own
+	Search       *Search      // shared by the node's shards; nil: nobody looks for damage
+	// Lasting reports whether a partition's records stay as they are for long enough to be read back often; nil: all do.
+	Lasting      func(partition.Key) bool
 	diskPatience time.Duration // 0: the constant
+	mendPatience time.Duration // 0: the constant
+	inline       bool          // shardlog.Options.Inline, for tests
 	// OnGrowth is shardlog's.
 	OnGrowth func()
 	// Fatal is called when this replica cannot go on: its disk is broken, or
@@ -100,20 +105,28 @@ type Shard struct {
 
 	snapshotEvery int64 // bytes of blobs
 	sinceSnapshot int64 // bytes; the state machine's goroutine only
-	// brought is the newest entry that the present Raft has brought to the state
-	// machine, lastCommand the newest command above the restored snapshot that was
-	// applied, in a replay or by an earlier Raft perhaps. Of the state machine's
-	// goroutine, and of recover.
+	// brought is the newest entry that the present Raft has brought to the state machine.
+	// lastCommand is the newest command above the restored snapshot that was applied, in a replay
+	// or by an earlier Raft perhaps. Of the state machine's goroutine, and of recover.
 	brought, lastCommand uint64
 	unreadable           error // a command that could not be read; likewise
+	unrecovered          error // the damage that Open has met; see finishRecovery
 	snapshotDue          chan struct{}
-	failed               atomic.Pointer[error] // why this replica cannot go on
-	waiting              atomic.Bool           // for what the others have: this replica is empty
-	rebuilding           atomic.Bool           // must not vote yet
-	snapshotNeeds        atomic.Uint64         // the newest snapshot's state needs no entry below
-	peerLost             chan struct{}         // capacity 1: a peer's last connection has ended
-	changed              signal                // woken when the leader, the term or readiness changes
+	failed               atomic.Pointer[error]  // why this replica cannot go on
+	waiting              atomic.Bool            // for what the others have: this replica is empty
+	damagedStart         atomic.Bool            // waits for what the others have of a damaged log
+	setAside             bool                   // was empty when it was opened, with a damaged log beside it
+	leaveLog             func() (string, error) // setAside, with its options
+	mendPatience         time.Duration          // the constant, but in tests
+	rebuilding           atomic.Bool            // has yet to get what the others have: see votes
+	snapshotNeeds        atomic.Uint64          // the newest snapshot's state needs no entry below
+	peerLost             chan struct{}          // capacity 1: a peer's last connection has ended
+	changed              signal                 // woken when the leader, the term or readiness changes
 
+	damagedLog    atomic.Bool  // a snapshot could not be sent for that
+	snapshotsSent atomic.Int32 // that are on their way to other replicas
+	damages       damages
+	search        search
 	atRest        map[partition.Key]int64    // high watermarks up to which all is compacted; Compact's
 	leadership    atomic.Pointer[leadership] // nil unless this node leads and is ready
 	leaderships   int                        // so many have been taken; of lead
@@ -129,17 +142,30 @@ type Shard struct {
 	entriesFrom   *rafttransport.ShardTransport // of the present life of Raft, which alone stores entries
 	proposals     chan *proposal
 	pace          *Pace
-	moveDue       chan struct{} // capacity 1: see moveOld
-	replacing     chan struct{} // capacity 1: has a value while somebody replaces records
-	proposalMu    sync.Mutex    // guards inFlight of heads, and done, err and repeats of proposals
+	lasting       func(partition.Key) bool // Options.Lasting
+	moveDue       chan struct{}            // capacity 1: see moveOld
+	replacing     chan struct{}            // capacity 1: has a value while somebody replaces records
+	proposalMu    sync.Mutex               // guards inFlight of heads, and done, err and repeats of proposals
 }
 
 // Open recovers the shard from its directory: everything that this replica knew
-// to be committed is applied when it returns. Raft starts with Run.
+// to be committed is applied when it returns. Raft starts with Run. Where the log is damaged, Run
+// does all of that.
 func Open(o Options) (*Shard, error) {
 	if err := checkKinds(o.Machines); err != nil {
 		return nil, fmt.Errorf("shard %d: %w", o.ID, err)
 	}
+	s, err := open(o)
+	if errors.Is(err, shardlog.ErrDamaged) {
+		return openAgain(o, err)
+	}
+	return s, err
+}
+
+// logDir is where the shard's log lies.
+func (o Options) logDir() string { return filepath.Join(o.Dir, strconv.Itoa(int(o.ID))) }
+
+func open(o Options) (*Shard, error) {
 	s := &Shard{
 		snapshotEvery: o.SegmentBytes, segmentBytes: o.SegmentBytes, reserve: o.Reserve,
 		id: o.ID, node: o.Node, replicas: inTurn(o.Replicas, o.ID), mux: o.Mux, machines: o.Machines, level: o.Level,
@@ -147,31 +173,47 @@ func Open(o Options) (*Shard, error) {
 		reset: make(chan struct{}, 1), over: make(chan struct{}), snapshotDue: make(chan struct{}, 1), peerLost: make(chan struct{}, 1), leadAgain: make(chan struct{}, 1),
 		askedIndex: newRounds(readRoundTime, o.Mux.Go), confirmedIndex: newRounds(readRoundTime, o.Mux.Go),
 		queue: newQueue(), inFlight: make(chan struct{}, maxInFlight), proposals: make(chan *proposal, maxInFlight), proposalDone: make(chan struct{}, 1), replacing: make(chan struct{}, 1),
-		pace: cmp.Or(o.Pace, &Pace{}), moveDue: make(chan struct{}, 1),
+		pace: cmp.Or(o.Pace, &Pace{}), lasting: o.Lasting, search: search{with: o.Search, suspects: make(chan uint64, 1)}, moveDue: make(chan struct{}, 1),
+		leaveLog: func() (string, error) { return setAside(o) }, mendPatience: cmp.Or(o.mendPatience, mendPatience),
 	}
 	if s.smallInFlight = 1; o.Sync {
 		s.smallInFlight = 2
 	}
 	var err error
 	s.raftLog, err = shardlog.Open(shardlog.Options{
-		Dir: filepath.Join(o.Dir, strconv.Itoa(int(o.ID))), Sync: o.Sync, SyncLater: s.syncsLater(), Logger: o.Log, SegmentBytes: o.SegmentBytes, CacheBytes: cacheBytes, NeededBytes: neededBytes, FS: o.FS, Reserve: o.Reserve,
+		Dir: o.logDir(), Sync: o.Sync, SyncLater: s.syncsLater(), Logger: o.Log, SegmentBytes: o.SegmentBytes, CacheBytes: cacheBytes, NeededBytes: neededBytes, FS: o.FS, Reserve: o.Reserve,
 		OnReset: func() { s.reset <- struct{}{} },
-		RefOf:   s.refOf, OnGrowth: o.OnGrowth,
+		RefOf:   s.refOf, OnGrowth: o.OnGrowth, Inline: o.inline, Mends: len(o.Replicas) > 1,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("shard %d: %w", o.ID, err)
 	}
 	s.set = partition.NewSet(s.raftLog)
+	s.set.OnSuspect(s.suspect)
 	rebuilding, err := storedUint(s.raftLog, keyRebuilding)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("shard %d: %w", o.ID, err), s.raftLog.Close())
 	}
-	s.rebuilding.Store(rebuilding == 1 && len(s.replicas) > 2) // see enter
+	s.rebuilding.Store(rebuilding == 1)
 	if s.snapshots, err = shardlog.NewSnapshotStore(s.raftLog); err == nil {
-		err = s.recover()
+		err = s.votesLost()
+	}
+	if err == nil {
+		err = s.postpone(s.recoverWhole())
+	}
+	exists := false
+	if err == nil {
+		exists, err = raft.HasExistingState(s.raftLog, s.raftLog, s.snapshots)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("shard %d: %w", o.ID, err), s.raftLog.Close())
+	}
+	if s.waiting.Store(!exists); !exists { // until join has found out more
+		before, err := asides(o)
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("shard %d: %w", o.ID, err), s.raftLog.Close())
+		}
+		s.setAside = len(before) > 0
 	}
 	s.mux.WatchLost(s.noticeLost)
 	return s, nil
@@ -219,8 +261,8 @@ func (s *Shard) recover() error {
 	return nil
 }
 
-// catchUp restores an installed snapshot that Raft was shut down before giving
-// it to the state machine: the next life of Raft believes that it has it.
+// catchUp restores an installed snapshot that Raft was shut down before giving it to the state
+// machine. The next life of Raft believes that it has it.
 func (s *Shard) catchUp() error {
 	metas, err := s.snapshots.List()
 	if err != nil || len(metas) == 0 || metas[0].Index <= s.appliedIndex.Load() {
@@ -248,11 +290,23 @@ func (s *Shard) newestState() ([]byte, error) {
 
 // Run takes part in the Raft group until ctx ends, and then closes the shard.
 func (s *Shard) Run(ctx context.Context) error {
+	if err := s.finishRecovery(ctx); err != nil || ctx.Err() != nil {
+		if errors.Is(err, errForsaken) {
+			return s.forsake(err)
+		}
+		if err != nil {
+			err = fmt.Errorf("shard %d: %w", s.id, err)
+		}
+		return errors.Join(err, s.raftLog.Close())
+	}
 	for {
 		again, err := s.runRaft(ctx)
 		if s.Failed() != nil {
 			s.refuse(ctx) // until then its log is read
 			again = false
+			if s.outlived() {
+				return s.forsake(s.Failed())
+			}
 		}
 		if err != nil || !again {
 			return errors.Join(err, s.raftLog.Close())
@@ -277,7 +331,7 @@ func (s *Shard) runRaft(ctx context.Context) (again bool, err error) {
 	living, cancel := context.WithCancel(context.WithoutCancel(ctx)) // until Raft has answered all it will
 	defer cancel()
 	var loops sync.WaitGroup
-	for _, loop := range []func(context.Context){s.lead, s.sequence, s.syncAhead, s.watchDisk, s.finishProposals, s.balance, s.monitor, s.snapshot, s.succeed, s.endFirstTimeout, s.rebuild, s.moveOld} {
+	for _, loop := range []func(context.Context){s.lead, s.sequence, s.syncAhead, s.watchDisk, s.finishProposals, s.balance, s.monitor, s.snapshot, s.succeed, s.endFirstTimeout, s.rebuild, s.moveOld, s.gatherLoop, s.searchDamage} {
 		loops.Go(func() { loop(living) })
 	}
 	select {
@@ -360,8 +414,8 @@ func (s *Shard) Level() int {
 	return s.level()
 }
 
-// Replicas lists the node ids of the shard's replicas, in the order in which they
-// are to lead it: the first is preferred, as everywhere in Kafka.
+// Replicas lists the node ids of the shard's replicas, in the order in which they are to lead it.
+// The first is preferred, as everywhere in Kafka.
 func (s *Shard) Replicas() []int32 { return s.replicas }
 
 // Partition returns this replica's view of k, creating an empty one for a

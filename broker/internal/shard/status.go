@@ -16,7 +16,7 @@ import (
 func (s *Shard) Status() Status {
 	r := s.raft()
 	if r == nil {
-		return Status{Leader: -1, Heard: -1, Waiting: s.waiting.Load(), Rebuilding: s.rebuilding.Load()}
+		return Status{Leader: -1, Heard: -1, Waiting: s.waiting.Load(), Damaged: s.damagedStart.Load(), Rebuilding: s.rebuilding.Load()}
 	}
 	st := Status{Leader: -1, Rebuilding: s.rebuilding.Load(), Applied: r.AppliedIndex(), Last: r.LastIndex(), Commit: r.CommitIndex()}
 	view := s.transport().Leader()

@@ -13,15 +13,13 @@ import (
 	"lockstep/broker/internal/rafttransport"
 )
 
-// A dead leader's successor need not wait for Raft's timers. They are long,
-// because on a machine with too much to do a live leader can be silent for
-// long; but when a process ends, its connections end with it, and that is seen
-// at once. A follower that has lost all connections to and from its leader asks
-// the other replicas; if a majority has lost them, the leader could not commit
-// anything any more, dead or not, so standing for election now takes nothing
-// from anyone. Of those that agree, only the one that Raft's rule would prefer
-// stands, so that they do not split the vote. Whatever goes wrong here, the
-// timers still run.
+// A dead leader's successor need not wait for Raft's timers. They are long, because on a machine
+// with too much to do a live leader can be silent for long. But when a process ends, its
+// connections end with it, and that is seen at once. A follower that has lost all connections to
+// and from its leader asks the other replicas. If a majority has lost them, the leader could not
+// commit anything any more, dead or not. So standing for election now takes nothing from anyone. Of
+// those that agree, only the one that Raft's rule would prefer stands, so that they do not split
+// the vote. Whatever goes wrong here, the timers still run.
 //
 // The first leader of a replica's life is found in the same way: a majority that
 // knows of none has none to lose. There the replicas are given a little time to
@@ -65,8 +63,8 @@ func decodeLogPosition(rank int, b []byte) (logPosition, error) {
 	return logPosition{lost: b[0] == 1, term: binary.BigEndian.Uint64(b[1:]), index: binary.BigEndian.Uint64(b[9:]), rank: rank}, nil
 }
 
-// isSuccessor tells whether mine is to stand: so many replicas have lost the leader, and
-// none of those has a better log, or the same and a better rank.
+// isSuccessor tells whether mine is to stand. So many replicas must have lost the leader, and none
+// of those may have a better log, or the same and a better rank.
 func isSuccessor(mine logPosition, others []logPosition, quorum int) bool {
 	agree := 1
 	for _, o := range others {
@@ -87,7 +85,7 @@ func (s *Shard) rank(node int32) int { return slices.Index(s.replicas, node) }
 // succeed finds a first leader, and then watches for the end of leaders'
 // processes until ctx ends.
 func (s *Shard) succeed(ctx context.Context) {
-	if !s.rebuilding.Load() {
+	if s.votes() {
 		s.succeedTo(ctx, nobody)
 	}
 	for {
@@ -96,7 +94,7 @@ func (s *Shard) succeed(ctx context.Context) {
 			return
 		case <-s.peerLost:
 		}
-		if leader := s.Status().Leader; !s.rebuilding.Load() && leader >= 0 && leader != s.node {
+		if leader := s.Status().Leader; s.votes() && leader >= 0 && leader != s.node {
 			s.succeedTo(ctx, leader)
 		}
 	}
@@ -184,7 +182,7 @@ func (s *Shard) askOthers(ctx context.Context, leader int32) []logPosition {
 // -1 whether it knows of none. The request is shard u32, leader i32; the answer lost u8, last log term
 // u64, last log index u64.
 func (s *Shard) LeaderLost(leader int32) []byte {
-	if s.raft() == nil || s.rebuilding.Load() {
+	if s.raft() == nil || !s.votes() {
 		return logPosition{}.encode()
 	}
 	return s.logPosition(leader).encode()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,7 +24,10 @@ import (
 type noted struct {
 	number int64 // of the newest that it has heard of; 0: none
 	ended  bool
-	clock  int64 // when it heard of it
+	// vouched: the coordinator has named the producer's newest transaction to this leadership. So no earlier leader took
+	// batches of one above number. An end alone does not tell that, as it may be a late copy.
+	vouched bool
+	clock   int64 // when it heard of it
 }
 
 // Leadership returns the number of this node's present leadership of the shard; 0 if there is none. Ask for it before the
@@ -48,29 +52,39 @@ func (l *leadership) belongs(h *head, p *queuedBatch, clock int64) error {
 	case p.transaction == nil || p.transaction.Leadership != l.number:
 		return fmt.Errorf("the coordinator has to be asked again whether the partition takes part: %w", kerr.NotLeaderForPartition)
 	}
+	if p.transaction.FromZero && b.BaseSequence() != 0 && h.producers[b.ProducerID()] == nil { // as Apache Kafka does
+		return fmt.Errorf("the transaction's first batch here has sequence number %d, so earlier ones are missing: %w", b.BaseSequence(), kerr.OutOfOrderSequenceNumber)
+	}
 	number, known := p.transaction.Number, l.noted[b.ProducerID()]
 	if number < known.number || number == known.number && known.ended {
 		return fmt.Errorf("transaction %d of producer %d has ended: %w", number, b.ProducerID(), kerr.InvalidTxnState)
 	}
-	l.noted[b.ProducerID()] = noted{number: number, clock: clock}
+	l.noted[b.ProducerID()] = noted{number: number, vouched: true, clock: clock}
 	return nil
 }
 
 // errUnconfirmed says that a marker may be a late one: an earlier leader took the transaction's batches.
 var errUnconfirmed = errors.New("the coordinator has to be asked whether the transaction is ending now")
 
+// errLedByOthers says that what was found out about a transaction's end is of an earlier leadership.
+var errLedByOthers = fmt.Errorf("another node may have led meanwhile: %w", kerr.NotLeaderForPartition)
+
 // ends reports whether a marker has anything to end on its partition.
 func (l *leadership) ends(h *head, p *queuedBatch, clock int64) (write bool, err error) {
 	id, end := p.batch.ProducerID(), p.transaction
+	if end.Leadership != l.number {
+		return false, errLedByOthers
+	}
 	known := l.noted[id]
 	if end.Number < known.number {
 		return false, nil // a later transaction has begun: this one ended long ago
 	}
 	write = h.producers.Ends(id, p.batch.ProducerEpoch())
-	if write && known.number == 0 && !end.Confirmed {
+	vouched := known.vouched || end.Confirmed
+	if write && !vouched {
 		return false, errUnconfirmed
 	}
-	l.noted[id] = noted{number: end.Number, ended: true, clock: clock}
+	l.noted[id] = noted{number: end.Number, ended: true, vouched: vouched, clock: clock}
 	return write, nil
 }
 
@@ -131,8 +145,12 @@ type TransactionPart struct {
 // EndTransaction ends a transaction on partitions of the shard. When it returns nil, nothing of the transaction is open there, and
 // nothing of it will be. Only the leader can: otherwise the error is kerr.NotLeaderForPartition.
 func (s *Shard) EndTransaction(ctx context.Context, end TransactionEnd, parts []TransactionPart) error {
+	l := s.leadership.Load()
+	if l == nil {
+		return kerr.NotLeaderForPartition
+	}
 	for confirmed := false; ; confirmed = true {
-		written, err := s.appendMarkers(ctx, end, parts, confirmed)
+		written, err := s.appendMarkers(ctx, l, end, parts, confirmed)
 		switch {
 		case errors.Is(err, errUnconfirmed) && !confirmed:
 			if ending, err := end.Ending(ctx); err != nil {
@@ -140,22 +158,37 @@ func (s *Shard) EndTransaction(ctx context.Context, end TransactionEnd, parts []
 			} else if !ending {
 				return nil
 			}
-		case err != nil || written == len(parts):
+		case err != nil || written == len(parts) || mutant.Is(mutant.NothingOpen):
 			return err
 		default: // a deposed leader may not know what is open
 			if _, err := s.LocalReadIndex(ctx); err != nil {
 				return fmt.Errorf("%w: %w", kerr.NotLeaderForPartition, err)
+			}
+			if s.leadership.Load() != l {
+				return errLedByOthers
 			}
 			return nil
 		}
 	}
 }
 
-// appendMarkers appends a marker to each partition where there is something to end, and returns to how many.
-func (s *Shard) appendMarkers(ctx context.Context, end TransactionEnd, parts []TransactionPart, confirmed bool) (written int, err error) {
+// AbortStray aborts a transaction that OpenTransactions has listed, and that its coordinator has disowned since. number is the newest that
+// the coordinator knows of the producer. The coordinator also disowns what has just ended. So nothing happens unless the very same
+// transaction is still open.
+func (s *Shard) AbortStray(ctx context.Context, stray partition.OpenTransaction, number int64, epochBase int32) (aborted bool, err error) {
 	l := s.leadership.Load()
-	if l == nil {
-		return 0, kerr.NotLeaderForPartition
+	if l == nil || !s.set.IsOpen(stray) {
+		return false, nil
+	}
+	end := TransactionEnd{Producer: stray.Producer, Epoch: stray.Epoch, Number: number}
+	written, err := s.appendMarkers(ctx, l, end, []TransactionPart{{Key: stray.Key, EpochBase: epochBase}}, true)
+	return written > 0, err
+}
+
+// appendMarkers appends a marker to each partition where there is something to end, and returns to how many.
+func (s *Shard) appendMarkers(ctx context.Context, l *leadership, end TransactionEnd, parts []TransactionPart, confirmed bool) (written int, err error) {
+	if mutant.Is(mutant.MarkerLeftOut) && !end.Commit {
+		parts = slices.DeleteFunc(slices.Clone(parts), func(p TransactionPart) bool { return p.Key.Partition == 0 })
 	}
 	results := make(chan AppendResult, len(parts))
 	for _, part := range parts {
@@ -163,7 +196,7 @@ func (s *Shard) appendMarkers(ctx context.Context, end TransactionEnd, parts []T
 		s.Append(ctx, AppendRequest{
 			Key: part.Key, EpochBase: part.EpochBase, Done: func(r AppendResult) { results <- r },
 			Batch:       recordbatch.NewMarker(end.Producer, end.Epoch, commit, int32(l.term), time.Now().UnixMilli()),
-			Transaction: &InTransaction{Number: end.Number, Confirmed: confirmed},
+			Transaction: &InTransaction{Number: end.Number, Leadership: l.number, Confirmed: confirmed},
 		})
 	}
 	for range parts {

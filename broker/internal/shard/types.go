@@ -47,6 +47,8 @@ type InTransaction struct {
 	// Leadership is the shard's when the coordinator was asked (Shard.Leadership). A transaction that has ended since is known
 	// in the same one only.
 	Leadership int
+	// FromZero says that the producer has an epoch for each transaction (KIP-890), and so numbers its batches from 0.
+	FromZero bool
 	// Confirmed says of a marker that the coordinator was asked whether the transaction is ending now.
 	Confirmed bool
 }
@@ -80,17 +82,22 @@ type Status struct {
 	Heard       int32     // who led in this epoch, when last heard; -1 nobody yet, or this node itself
 	Epoch       int32     // Raft term = leader epoch
 	Waiting     bool      // this replica is empty and waits until all others have told what they have
-	Rebuilding  bool      // this replica was empty: it gets what the others have, and does not vote yet
+	Damaged     bool      // the disk has damaged this replica's log, and it waits until others have given what is missing
+	Rebuilding  bool      // this replica was empty: it gets what the others have. In groups of three and more it does not vote yet
 	LastContact time.Time // follower: leader last heard; leader: quorum last heard
 	Commit      uint64    // newest commit index known (follower: as the leader said)
 	Applied     uint64
 	Last        uint64
-	// LagEntries and LagSince say how far a follower is behind the commit
-	// index its leader told it: in Raft entries, and since when something has
-	// been committed that it has not applied (zero while there is nothing).
+	// LagEntries and LagSince say how far a follower is behind the commit index that its leader
+	// told it. LagEntries counts Raft entries. LagSince is since when something has been committed
+	// that it has not applied, and zero while there is nothing.
 	LagEntries uint64
 	LagSince   time.Time
 }
+
+// Incomplete reports whether this replica was emptied or damaged, and has yet to get what the others have. Nobody may conclude anything
+// from what it has.
+func (st Status) Incomplete() bool { return st.Waiting || st.Damaged || st.Rebuilding }
 
 // Storage is what the shard takes on this node's disk.
 type Storage struct {

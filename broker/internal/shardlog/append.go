@@ -47,7 +47,7 @@ func (l *Log) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// takeBack deletes what a call has stored from index on, before err ended it: Raft takes none of
+// takeBack deletes what a call has stored from index on, before err ended it. Raft takes none of
 // the call's entries for stored, and may bring others in their place.
 func (l *Log) takeBack(index uint64, err error) error {
 	if l.Failure() != nil {
@@ -221,9 +221,9 @@ func (b *frameBuilder) build(s *segment, logs []*raft.Log, commit, durable uint6
 // pageSize is the usual size of pages and of file systems' blocks.
 const pageSize = 4 << 10
 
-// restOfPage is how many bytes there are from off to the end of its page, or of the
-// file. They are written as well: a page of which only a part is written has to be
-// read first when it is not in memory, as those of recycled files are not.
+// restOfPage is how many bytes there are from off to the end of its page, or of the file. They are
+// written as well. A page of which only a part is written has to be read first when it is not in
+// memory. Those of recycled files are not.
 func restOfPage(off, size int64) int64 {
 	return min((off+pageSize-1)&^(pageSize-1), size) - off
 }
@@ -273,7 +273,7 @@ func (l *Log) roll(t tail, frame int64) error {
 		}
 	default:
 		l.sealer.add(old)
-		if l.opts.sealInline {
+		if l.opts.Inline {
 			l.sealer.wait()
 		}
 	}

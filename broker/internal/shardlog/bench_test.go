@@ -104,3 +104,22 @@ func BenchmarkOpen(b *testing.B) {
 		l.Close()
 	}
 }
+
+// BenchmarkReplayOne reads single entries, as other replicas ask for them that mend a file.
+func BenchmarkReplayOne(b *testing.B) {
+	l, err := Open(Options{Dir: b.TempDir(), SegmentBytes: 8 << 20})
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer l.Close()
+	const many = 10_000
+	if err := l.StoreLogs(entries(1, many, 1, 500)); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportAllocs()
+	for i := uint64(0); b.Loop(); i++ {
+		if err := l.Replay(i%many+1, i%many+1, func(*raft.Log) error { return nil }); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -4,10 +4,10 @@ import (
 	"fmt"
 )
 
-// loadChain reads what is in the segments that loadDir has found, checks that
-// they follow each other, and cuts the tail that a crash has torn. proven is
-// up to where the commit checkpoint says that the log was durable. It reports
-// whether the last segment has to be cut behind its last frame.
+// loadChain reads what is in the segments that loadDir has found. It checks that they follow each
+// other, and cuts the tail that a crash has torn. proven is up to where the commit checkpoint says
+// that the log was durable. It reports whether the last segment has to be cut behind its last
+// frame.
 func (l *Log) loadChain(proven uint64) (cut bool, err error) {
 	if len(l.segs) == 0 && proven > 0 {
 		return false, damaged(l.opts.Dir, 0, "there is no segment, but entries up to %d were committed and durable", proven)
@@ -15,8 +15,17 @@ func (l *Log) loadChain(proven uint64) (cut bool, err error) {
 	why := ""
 	for i := 0; i < len(l.segs); i++ {
 		s := l.segs[i]
-		if why, err = l.loadSegment(s); err != nil {
-			return false, err
+		if s.lost {
+			if err := l.bridge(i); err != nil {
+				return false, err
+			}
+			why = ""
+			continue
+		}
+		if why = ""; s.res != nil { // else tornAt has read it
+			if why, err = l.loadSegment(s); err != nil {
+				return false, err
+			}
 		}
 		if i+1 == len(l.segs) {
 			break
@@ -33,6 +42,17 @@ func (l *Log) loadChain(proven uint64) (cut bool, err error) {
 			}
 			continue
 		}
+		if next := l.segs[i+1]; next.lost && next.first == s.last+1 {
+			why = ""
+			continue
+		}
+		if s.trailed && l.opts.Mends {
+			if inserted, err := l.insertLost(i); err != nil {
+				return false, err
+			} else if inserted {
+				continue
+			}
+		}
 		if s.trailed {
 			return false, damaged(s.path, s.end, "the segment ends with entry %d of term %d and the next one, %s, does not go on there: a segment is missing",
 				s.last, s.lastTerm, l.segs[i+1].path)
@@ -40,7 +60,11 @@ func (l *Log) loadChain(proven uint64) (cut bool, err error) {
 		if why == "" {
 			why = "the segment ends"
 		}
-		if err := l.tornAt(i, why, proven); err != nil {
+		if err := l.tornAt(i, why, proven); l.canLose(err) && !l.segs[i+1].lost && l.segs[i+1].first > s.last+1 {
+			l.loseEnd(i)
+			i--
+			continue
+		} else if err != nil {
 			return false, err
 		}
 		return true, nil
@@ -92,9 +116,9 @@ func newWindow(s *segment) (*window, error) {
 	return &window{file: s.res.file, size: min(size, s.size)}, err
 }
 
-// tornAt is called when the log cannot be read beyond segment i's last frame.
-// If nothing proves that what came there was ever durable then the segments
-// after it are removed, and the rest of segment i is for the caller to cut.
+// tornAt is called when the log cannot be read beyond segment i's last frame. If nothing proves
+// that what came there was ever durable, the segments after it are removed. The rest of segment i
+// is for the caller to cut.
 func (l *Log) tornAt(i int, why string, proven uint64) error {
 	s := l.segs[i]
 	by := "the commit checkpoint"
@@ -115,6 +139,9 @@ func (l *Log) tornAt(i int, why string, proven uint64) error {
 		claim(durable, fmt.Sprintf("the frame at byte %d", at))
 	}
 	for _, next := range l.segs[i+1:] {
+		if next.lost { // it does not tell what was durable
+			return damaged(next.path, 0, "the segment cannot be read, and the one before it ends early")
+		}
 		if _, err := l.loadSegment(next); err != nil {
 			return err
 		}

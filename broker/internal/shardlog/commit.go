@@ -13,9 +13,8 @@ import (
 
 const commitSlotLen = 512 // one sector: a record is never torn
 
-// commitPoint is how far the log is known to be committed. It is written
-// without a sync: it has to survive the process, and after a power loss the
-// frames' own notes of the commit index serve.
+// commitPoint is how far the log is known to be committed. It is written without a sync. It has to
+// survive the process, and after a power loss the frames' own notes of the commit index serve.
 type commitPoint struct {
 	index atomic.Uint64
 
@@ -55,9 +54,9 @@ func (c *commitPoint) note(index, durable uint64) error {
 	return c.write(index, durable)
 }
 
-// settle is called at open with what the frames noted and the last index.
-// A checkpoint that says otherwise is replaced: what was lost above last may
-// come again with other entries, and a suffix with the note may be cut.
+// settle is called at open with what the frames noted and the last index. A checkpoint that says
+// otherwise is replaced. What was lost above last may come again with other entries, and a suffix
+// with the note may be cut.
 func (c *commitPoint) settle(noted, last, durable uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,10 +1,12 @@
 package shardlog
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -30,6 +32,9 @@ type model struct {
 	noted       uint64 // NoteCommitted
 	unsure      bool   // whether the last NoteCommitted was written
 	durable     uint64 // what a power loss cannot take
+	crashed     int    // how often the power failed within an operation
+	damaged     uint64 // entry in whose segment the disk has changed a byte; 0: none
+	mended      int    // how often that was mended
 }
 
 var errPowerLoss = errors.New("power loss")
@@ -37,7 +42,9 @@ var errPowerLoss = errors.New("power loss")
 var crashSeeds = flag.Int("crashes", 300, "how many seeds TestCrash runs")
 
 func TestCrash(t *testing.T) {
-	for seed := range *crashSeeds {
+	crashed, mended := 0, 0
+	defer func() { t.Logf("%d crash points, %d segments mended", crashed, mended) }()
+	for seed := range most(*crashSeeds) {
 		for _, how := range []struct{ sync, later bool }{{true, false}, {true, true}, {false, false}} {
 			t.Run(fmt.Sprintf("seed=%d,sync=%v,later=%v", seed, how.sync, how.later), func(t *testing.T) {
 				m := &model{
@@ -49,9 +56,19 @@ func TestCrash(t *testing.T) {
 					m.step()
 				}
 				m.log.Close()
+				crashed, mended = crashed+m.crashed, mended+m.mended
 			})
 		}
 	}
+}
+
+// most is how many of n crashes, or of seeds for them, a test tries: a tenth with -short, as under the race detector. It has nothing
+// to find in them, as a single goroutine does it all.
+func most(n int) int {
+	if testing.Short() {
+		return max(n/10, 1)
+	}
+	return n
 }
 
 func (m *model) note(format string, args ...any) {
@@ -76,7 +93,7 @@ func (m *model) open() {
 		}
 		return vfstest.Fault{}
 	})
-	o := Options{Dir: testDir, FS: fsys, SegmentBytes: 4 << 10, Sync: m.sync, SyncLater: m.later, CacheBytes: 2000, Rand: newSeeded(m.rng.Uint64()), sealInline: true}
+	o := Options{Dir: testDir, FS: fsys, SegmentBytes: 4 << 10, Sync: m.sync, SyncLater: m.later, CacheBytes: 2000, Rand: newSeeded(m.rng.Uint64()), Inline: true, Mends: true}
 	l, err := Open(o)
 	if m.accept(err, "open") {
 		m.log = l
@@ -89,7 +106,10 @@ func (m *model) step() {
 	if crash {
 		m.budget = m.rng.IntN(12)
 	}
-	switch n := m.rng.IntN(20); {
+	switch n := m.rng.IntN(22); {
+	case n >= 20:
+		m.damage()
+		m.mend()
 	case n < 12:
 		m.append()
 	case n < 14:
@@ -113,9 +133,71 @@ func (m *model) step() {
 		}
 	}
 	if crash {
+		if m.budget == 0 {
+			m.crashed++
+		}
 		m.crash()
+		m.mend()
+		for _, s := range m.log.Segments() { // a power loss can take the positions of entries
+			if _, _, err := m.log.Verify(s.First); s.Sealed && errors.Is(err, ErrDamaged) {
+				m.damaged = s.First
+				m.mend()
+			}
+		}
 	}
 	m.check()
+}
+
+// damage changes a byte of a sealed segment.
+func (m *model) damage() {
+	var sealed []*segment
+	for _, s := range m.log.segs {
+		if s.trailed && s.first >= m.first {
+			sealed = append(sealed, s)
+		}
+	}
+	if len(sealed) == 0 || m.damaged > 0 {
+		return
+	}
+	s := sealed[m.rng.IntN(len(sealed))]
+	at := segHeaderLen + m.rng.Int64N(s.end-segHeaderLen)
+	m.note("damage %s at byte %d", s.path, at)
+	flip(m.t, m.mem, filepath.Base(s.path), at)
+	m.damaged = s.first
+}
+
+var errOther = errors.New("it may be another entry")
+
+// mend mends what is damaged, unless it is gone.
+func (m *model) mend() {
+	if m.damaged == 0 {
+		return
+	}
+	m.note("mend entry %d", m.damaged)
+	give := func(index uint64, fits func(*raft.Log, bool) bool, e *raft.Log) error {
+		if other := entry(index, m.term+1, len(m.logs[index].Data)); fits(other, false) {
+			m.fatal("an entry of another term is taken for entry %d", index)
+		}
+		if *e = *m.logs[index]; !fits(e, true) {
+			return errOther
+		}
+		return nil
+	}
+	_, err := m.log.Mend(context.Background(), m.damaged, give)
+	if errors.Is(err, errOther) && m.budget != 0 { // its term is not known, nor that it is committed
+		last := m.log.find(m.damaged).last
+		if last <= m.log.Committed() {
+			m.fatal("mend: %v", err)
+		}
+		m.noted = last
+		m.log.NoteCommitted(last)
+		m.unsure = m.budget == 0
+		_, err = m.log.Mend(context.Background(), m.damaged, give)
+	}
+	if errors.Is(err, raft.ErrLogNotFound) || m.accept(err, "mend") {
+		m.damaged = 0
+		m.mended++
+	}
 }
 
 // accept tells whether an operation may have failed.
@@ -131,7 +213,7 @@ func (m *model) append() {
 		m.term++
 	}
 	var logs []*raft.Log
-	if again := m.logs[m.last+1]; again != nil && m.rng.IntN(2) == 0 {
+	if again, before := m.logs[m.last+1], m.logs[m.last]; again != nil && (before == nil || before.Term <= again.Term) && m.rng.IntN(2) == 0 {
 		logs = append(logs, again) // it was lost, or cut
 	}
 	for range 1 + m.rng.IntN(5) {
@@ -282,6 +364,9 @@ func (m *model) check() {
 		return sameEntry(e, want)
 	})
 	if err != nil {
+		m.fatal("%v", err)
+	}
+	if err := verifyAll(m.log); err != nil {
 		m.fatal("%v", err)
 	}
 	for range 3 {

@@ -245,7 +245,7 @@ func TestErrorsAreSticky(t *testing.T) {
 					}
 					return vfstest.Fault{}
 				}))
-				o.sealInline = true
+				o.Inline = true
 				l := mustOpen(t, o)
 				store(t, l, entries(1, 3, 1, 500)...)
 				arm = true
@@ -283,7 +283,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		return vfstest.Fault{}
 	}))
-	o.sealInline = true
+	o.Inline = true
 	l := mustOpen(t, o)
 	store(t, l, entries(1, 6, 1, 500)...)
 	isFull = true

@@ -136,8 +136,8 @@ func TestFilesAreRecycled(t *testing.T) {
 	}
 }
 
-// A segment that is removed while it is read keeps its bytes until the reader is
-// done, even though its file is wanted for the next segment.
+// A segment that is removed while it is read keeps its bytes until the reader is done. That holds
+// even though its file is wanted for the next segment.
 func TestReaderOfDroppedSegment(t *testing.T) {
 	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	store(t, l, entries(1, 30, 1, 500)...)

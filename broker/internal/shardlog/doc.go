@@ -1,18 +1,19 @@
 // Package shardlog keeps one shard's Raft log: hashicorp/raft's LogStore and
 // StableStore over segment files, and its SnapshotStore.
 //
-// A shard's log is at the same time the only place where its partitions' record
-// batches are, so it is read at any index, by many, for as long as retention
-// keeps it; Raft itself rarely reads more than the newest entries.
+// A shard's log is also the only place where its partitions' record batches are. So it is read at
+// any index, by many, for as long as retention keeps it. Raft itself rarely reads more than the
+// newest entries.
 //
 // # Where to begin
 //
-// Log (log.go) is what users see; Open (open.go, chain.go) finds what is on the
-// disk, StoreLogs (append.go) adds to it, read.go reads it, section.go has it sent,
-// delete.go takes it away. segment.go is one file of the chain, frame.go and segfile.go its bytes.
-// SnapshotStore (snapstore.go, snapfile.go) keeps what the state machine saves;
-// stream.go is what a replica is sent that is behind the log's head, sink.go
-// and install.go are how it takes that in.
+// Log (log.go) is what users see. Open (open.go, chain.go) finds what is on the disk, and StoreLogs
+// (append.go) adds to it. read.go reads it, section.go has it sent, and delete.go takes it away.
+// mend.go writes damaged files again, and lost.go opens a log in which whole ones are.
+// segment.go is one file of the chain, frame.go and segfile.go its bytes.
+//
+// SnapshotStore (snapstore.go, snapfile.go) keeps what the state machine saves. stream.go is what a
+// replica is sent that is behind the log's head. sink.go and install.go are how it takes that in.
 //
 // # Files
 //
@@ -29,7 +30,7 @@
 //	*.tmp                                  not finished; Open removes it
 //
 // A segment's seq is never used twice, so a name, once removed, never comes
-// back with other contents.
+// back with other contents. Mend exchanges a damaged file for one with the same entries.
 //
 // # A segment
 //
@@ -109,24 +110,25 @@
 //  13. A file that was given to a socket (section.go) is never recycled: what the
 //     socket has not sent yet is still the file's. Nor does one from before the log was
 //     opened: sockets outlive the process that wrote to them.
+//  14. A mended segment has the same header, and the same entries at the same places, as the damaged one. It
+//     gets the name when it is whole and durable. So it does not matter which of the two a reader or a crash has left.
 //
 // # A torn tail, and damage
 //
-// Open reads the frames of the last segment, and of any that has no trailer, up
-// to the first that is not intact. If that is an end mark the log ends there. If
-// not, the write that was to replace it was interrupted, or the disk has lost
-// something. The sectors of one write reach the disk in any order, so intact
-// frames behind the bad one prove nothing; but a frame, header, trailer or commit
-// checkpoint with a durable index at or above the missing entry does. Without
-// such a proof the tail is cut, with one it is ErrDamaged, and the operator
-// decides. What cannot be told apart from a torn tail is damage to the very last
-// write of a log before anything has noted that it was synced.
+// Open reads the frames of the last segment, and of any that has no trailer, up to the first that
+// is not intact. If that is an end mark the log ends there. If not, the write that was to replace
+// it was interrupted, or the disk has lost something. The sectors of one write reach the disk in
+// any order, so intact frames behind the bad one prove nothing. A frame, header, trailer or commit
+// checkpoint does if its durable index is at or above the missing entry. Without such a proof the
+// tail is cut, with one it is ErrDamaged. Options.Mends has Open go on all the same where the files
+// around a damaged one tell which entries it had (lost.go). One damage looks like a torn
+// tail: that to the very last write of a log, before anything has noted that it was synced.
 //
-// Bytes in sealed segments are verified when they are read: by GetLog and Replay,
-// but not by AppendPayload, which returns a part of an entry.
+// Bytes in sealed segments are verified when they are read. GetLog, Replay and Verify do that, but
+// not AppendPayload, which returns a part of an entry.
 //
-// Without Options.Sync a power loss can take everything that was not synced by
-// sealing or closing, even several segments; what remains is a prefix of the log.
+// Without Options.Sync a power loss can take everything that was not synced by sealing or closing,
+// even several segments. What remains is a prefix of the log.
 //
 // # What Raft needs to know
 //

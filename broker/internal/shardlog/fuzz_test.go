@@ -2,6 +2,7 @@ package shardlog
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -43,7 +44,7 @@ func FuzzOpen(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file uint8, off uint32, p []byte, sync bool) {
 		mem := vfstest.NewMem()
 		o := testOptions(mem)
-		o.Sync, o.sealInline = sync, true
+		o.Sync, o.Inline = sync, true
 		l := mustOpen(t, o)
 		for i := uint64(1); i <= 15; i += 3 {
 			store(t, l, entries(i, i+2, 1, 500)...)
@@ -56,6 +57,7 @@ func FuzzOpen(f *testing.F) {
 			t.Fatal(err)
 		}
 		g.WriteAt(p, int64(off%5000))
+		o.Mends = off%2 == 0
 		l, err = Open(o)
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) {
@@ -66,6 +68,13 @@ func FuzzOpen(f *testing.F) {
 		defer l.Close()
 		first, _ := l.FirstIndex()
 		last, _ := l.LastIndex()
+		var lost *EntryError
+		if errors.As(l.Lost(), &lost) {
+			l.NoteCommitted(last)
+			if _, err := l.Mend(context.Background(), lost.Index, peer); err != nil || l.Lost() != nil {
+				t.Fatalf("mend: %v, lost: %v", err, l.Lost())
+			}
+		}
 		for i := first; i <= last && i > 0; i++ {
 			var e raft.Log
 			if err := l.GetLog(i, &e); err == nil {
@@ -83,9 +92,8 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzInstall overwrites bytes in what a leader sends after the stream's header;
-// with fix the checksum of the first part's header is made right again, so that its
-// values are believed.
+// FuzzInstall overwrites bytes in what a leader sends after the stream's header. With fix the
+// checksum of the first part's header is made right again, so that its values are believed.
 func FuzzInstall(f *testing.F) {
 	f.Add(uint32(16), []byte{9}, true)
 	f.Add(uint32(len(snapState(20))+32), []byte{1, 2, 3}, true)
@@ -100,7 +108,7 @@ func FuzzInstall(f *testing.F) {
 			}
 		}
 		o := testOptions(vfstest.NewMem())
-		o.sealInline = true
+		o.Inline = true
 		l := mustOpen(t, o)
 		s := mustSnapshots(t, l)
 		k, err := s.Create(1, 20, 1, testServers, 1, nil)

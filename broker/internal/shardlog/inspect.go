@@ -232,7 +232,8 @@ func (i *Inspection) load(name string) (*SegmentFile, error) {
 }
 
 // scan reads a segment without a trailer. What is behind its last intact frame is a write that was
-// interrupted or is under way, or damage: then something later says that the entry was durable.
+// interrupted or is under way, or damage. If it is damage, something later says that the entry was
+// durable.
 func (s *SegmentFile) scan(f vfs.File) error {
 	w := &window{file: f, size: min(s.FileBytes, s.seg.size)}
 	found, err := scan(w, &s.seg.segHeader)
@@ -396,7 +397,7 @@ func (i *Inspection) Read(s *SegmentFile, from uint64, fn func(*raft.Log) error)
 // refs returns where the entries are.
 func (s *SegmentFile) refs(f vfs.File) ([]frameRef, error) {
 	if s.Sealed {
-		refs, _, err := readRefs(f, &s.seg.segHeader)
+		refs, _, err := readRefs(f, &s.seg.segHeader, s.Last)
 		return refs, err
 	}
 	found, err := scan(&window{file: f, size: s.seg.end}, &s.seg.segHeader)

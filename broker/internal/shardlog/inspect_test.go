@@ -24,7 +24,7 @@ func FuzzInspect(f *testing.F) {
 	f.Fuzz(func(t *testing.T, file uint8, off uint32, p []byte) {
 		mem := vfstest.NewMem()
 		o := testOptions(mem)
-		o.sealInline = true
+		o.Inline = true
 		l := mustOpen(t, o)
 		s := mustSnapshots(t, l)
 		for i := uint64(1); i <= 15; i += 3 {

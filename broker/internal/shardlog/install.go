@@ -10,10 +10,9 @@ import (
 	"lockstep/broker/internal/vfs"
 )
 
-// An install replaces the log by the entries of a stream. Its segments are
-// written under names that end in ".new"; giving the first one its real name is
-// the point from which on the new log counts and the old one is void. Open does
-// the rest if that is interrupted.
+// An install replaces the log by the entries of a stream. Its segments are written under names that
+// end in ".new". Giving the first one its real name is the point from which on the new log counts
+// and the old one is void. Open does the rest if that is interrupted.
 //
 // Entries above the snapshot stay if the log agrees with it: they may be
 // part of what a quorum has acknowledged.

@@ -56,10 +56,9 @@ var (
 	_ raft.StableStore = (*Log)(nil)
 )
 
-// Need says that the entries from index on will be read, so that they are best kept
-// in memory (Options.NeededBytes); of those before it, only the newest are. Entries
-// before held are no longer with Raft, nor on their way to a follower: see
-// Options.RefOf. Until it is called, all are needed.
+// Need says that the entries from index on will be read, so that they are best kept in memory
+// (Options.NeededBytes). Of those before it, only the newest are. Entries before held are no longer
+// with Raft, nor on their way to a follower: see Options.RefOf. Until it is called, all are needed.
 func (l *Log) Need(index, held uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,10 +104,9 @@ func (l *Log) bounds() (first, last uint64) {
 // Durable returns the highest index up to which all entries are on the disk.
 func (l *Log) Durable() uint64 { return l.durable.Load() }
 
-// HeadersOnly makes GetLog, while on, give Data only for entries of type
-// raft.LogConfiguration and Extensions for none: NewRaft looks at every entry
-// above the snapshot for its type alone. What is read is still verified, but
-// not the data that is not.
+// HeadersOnly makes GetLog, while on, give Data only for entries of type raft.LogConfiguration and
+// Extensions for none. NewRaft looks at every entry above the snapshot for its type alone. What is
+// read is still verified, but not the data that is not.
 func (l *Log) HeadersOnly(on bool) { l.headersOnly.Store(on) }
 
 // Close ends the log. Entries that were not synced are. Readers must be done.

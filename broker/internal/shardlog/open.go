@@ -43,7 +43,7 @@ func Open(opts Options) (*Log, error) {
 	if mutant.Is(mutant.LosesTail) {
 		l.loseTail()
 	}
-	if opts.sealInline {
+	if opts.Inline {
 		l.sealer.wait()
 	}
 	return l, nil
@@ -118,6 +118,9 @@ func (l *Log) loadDir() error {
 			return fmt.Errorf("open shard log: %w", err)
 		}
 	}
+	if at := slices.IndexFunc(l.segs, func(s *segment) bool { return s.lost }); at >= 0 && len(fresh) > 0 {
+		return damaged(l.segs[at].path, 0, "the segment cannot be read, and an install was interrupted")
+	}
 	if err := l.finishInstall(fresh); err != nil {
 		return err
 	}
@@ -150,7 +153,10 @@ func (l *Log) loadHeader(path string) error {
 	}
 	if err != nil {
 		f.Close()
-		return damaged(path, 0, "%v", err)
+		if err = damaged(path, 0, "%v", err); l.canLose(err) {
+			return l.addLost(path)
+		}
+		return err
 	}
 	// Numbers that an install has used are not given again, also when some of its
 	// segments are gone: they tell what belongs to it.

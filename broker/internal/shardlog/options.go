@@ -36,10 +36,10 @@ type Options struct {
 	// NeededBytes is up to how much of the newest entries to keep while Need says
 	// that they will be read; CacheBytes if that is more.
 	NeededBytes int64
-	// RefOf, if set, finds the reference of the memory that an entry's Data lies in, with a
-	// user more for the log, if it can be used again; else nil. The log releases it
-	// when neither readers nor Raft (see Need) can have the entry any more. It is called
-	// with locks held.
+	// RefOf, if set, finds the reference of the memory that an entry's Data lies in, with a user
+	// more for the log. It returns nil if the memory cannot be used again. The log releases it when
+	// neither readers nor Raft (see Need) can have the entry any more. It is called with locks
+	// held.
 	RefOf func(data []byte) *reuse.Ref
 	// Reserve knows how much room the disk has; nil: enough.
 	Reserve *vfs.Reserve
@@ -50,14 +50,15 @@ type Options struct {
 	// OnGrowth, if set, is called when the log has taken another file: a moment to see
 	// what can be given up. It is called with locks held, and must not wait.
 	OnGrowth func()
+	// Mends has Open open a log whose files are damaged, if Mend can write them again: see Lost.
+	Mends bool
 	// Logger is for what an operator should know; nil discards.
 	Logger *slog.Logger
 	// Rand is the source of the segments' salts; nil is crypto/rand.
 	Rand io.Reader
 
-	// sealInline does at once what else the sealer does in the background, so
-	// that tests repeat exactly.
-	sealInline bool
+	// Inline does at once what is else done in the background, so that tests repeat exactly.
+	Inline bool
 	// prepareAgain is the constant of that name, but in tests.
 	prepareAgain time.Duration
 }
@@ -93,14 +94,13 @@ func (o *Options) setDefaults() error {
 
 var (
 	// ErrDamaged is matched by errors that say that the disk does not hold what
-	// was once durably written. The text names the file, the offset and the way out.
+	// was once durably written. The text names the file and the offset.
 	ErrDamaged = errors.New("shard log is damaged")
 	// ErrUnreadable is matched by errors for data that is not damaged, and that this version does
 	// not understand. To go on without it would be to forget what other replicas know.
 	ErrUnreadable = errors.New("a newer version of lockstep wrote this data; start that version again")
-	// ErrFailed is matched by the errors of all appends after a write or a sync
-	// has failed: what is on the disk is unknown from then on, until it is read
-	// again by the next Open.
+	// ErrFailed is matched by the errors of all appends after a write or a sync has failed. What is
+	// on the disk is unknown from then on, until it is read again by the next Open.
 	ErrFailed = errors.New("shard log has failed and takes no more entries until it is opened again")
 	// ErrCommitted is matched when DeleteRange is asked to cut committed entries.
 	ErrCommitted = errors.New("refusing to delete committed entries")
@@ -111,9 +111,6 @@ var (
 	ErrClosed = errors.New("shard log is closed")
 )
 
-// hint ends the errors that match ErrDamaged.
-const hint = "to recover, move this shard's directory away and start the node again: it is filled from the other replicas"
-
 func damaged(name string, off int64, format string, args ...any) error {
-	return fmt.Errorf("%w: %s at byte %d: %s; %s", ErrDamaged, name, off, fmt.Sprintf(format, args...), hint)
+	return fmt.Errorf("%w: %s at byte %d: %s", ErrDamaged, name, off, fmt.Sprintf(format, args...))
 }

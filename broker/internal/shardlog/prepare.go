@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// prepareShare is how full the active segment is, as a part of its size, when
-	// the next file is prepared: a log that is hardly used needs none.
+	// prepareShare is how full the active segment is, as a part of its size, when the next file is
+	// prepared. A log that is hardly used needs none.
 	prepareShare = 8
 	prepareSync  = 8 << 20 // bytes from one sync to the next
 	// prepareWithin is how long those may take. Longer means that the disk has no
@@ -28,7 +28,7 @@ func (l *Log) maybePrepare(s *segment) {
 		return
 	}
 	path := filepath.Join(l.opts.Dir, "prepared"+freeSuffix) // there never are two
-	if l.opts.sealInline {
+	if l.opts.Inline {
 		l.prepare(path)
 		return
 	}

@@ -34,7 +34,7 @@ func TestNoRoomForSpare(t *testing.T) {
 			})
 			var log bytes.Buffer
 			o := testOptions(disk)
-			o.Sync, o.sealInline, o.prepareAgain = true, true, c.again
+			o.Sync, o.Inline, o.prepareAgain = true, true, c.again
 			o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			l := mustOpen(t, o)
 			for i := uint64(1); i <= 60; i++ {

@@ -82,10 +82,10 @@ func TestRaftWipedFollower(t *testing.T) {
 	c.same(c.leader())
 }
 
-// The leader is cut off and appends entries that nobody else sees; the others
-// go on, take a snapshot and drop their log up to beyond where the two differ.
-// The old leader can be helped only by that snapshot, and has entries at and
-// beyond its index which contradict it: hashicorp/raft #697.
+// The leader is cut off and appends entries that nobody else sees. The others go on, take a
+// snapshot and drop their log up to beyond where the two differ. The old leader can be helped only
+// by that snapshot, and has entries at and beyond its index which contradict it: hashicorp/raft
+// #697.
 func TestRaftDivergentFollower(t *testing.T) {
 	c := newCluster(t, 3)
 	old := c.leader()

@@ -22,8 +22,8 @@ func (l *Log) pin(index uint64) (view, error) {
 	return v, err
 }
 
-// StandIn is the Type of what GetLog gives for the entry before the first: an index
-// and a term, and nothing that could be sent or applied.
+// StandIn is the Type of what GetLog gives for the entry before the first. It has an index and a
+// term, and nothing that could be sent or applied.
 const StandIn raft.LogType = 0xff
 
 // GetLog implements raft.LogStore. Data and Extensions of recent entries are the stored bytes
@@ -126,8 +126,8 @@ func (l *Log) fromMemory(index uint64, out *raft.Log) bool {
 		*out = e.Log
 		return true
 	}
-	// Not entry 1: a leader that starts from the very beginning does not ask for
-	// the entry before, and would not find out that it has to send a snapshot.
+	// It is not entry 1. A leader that starts from the very beginning does not ask for the entry
+	// before. It would not find out that it has to send a snapshot.
 	if len(l.segs) > 0 && index > 1 && index+1 == l.segs[0].first && l.segs[0].prevTerm > 0 {
 		*out = raft.Log{Index: index, Term: l.segs[0].prevTerm, Type: StandIn}
 		return true
@@ -143,14 +143,25 @@ func (l *Log) readFailed(v *view, index uint64, err error) error {
 	if l.find(index) == nil || l.cuts != v.cuts {
 		return raft.ErrLogNotFound
 	}
-	return fmt.Errorf("read entry %d: %w", index, err)
+	return &EntryError{Index: index, Err: err}
 }
 
-// AppendPayload appends n bytes of an entry's Data from off on to dst. When dst
-// has no length it may return memory that is not dst's: of a recent entry the
-// stored bytes themselves, which are never written again. A range cannot be
-// verified: only GetLog and Replay check the frame's checksum, and batches in it
-// have checksums of their own. The error of a missing entry is raft.ErrLogNotFound.
+// An EntryError tells which entry could not be read.
+type EntryError struct {
+	Index uint64
+	Err   error
+}
+
+func (e *EntryError) Error() string { return fmt.Sprintf("read entry %d: %v", e.Index, e.Err) }
+
+// Unwrap returns what the disk said.
+func (e *EntryError) Unwrap() error { return e.Err }
+
+// AppendPayload appends n bytes of an entry's Data from off on to dst. When dst has no length it
+// may return memory that is not dst's. Of a recent entry that is the stored bytes themselves, which
+// are never written again. A range cannot be verified: only GetLog and Replay check the frame's
+// checksum, and batches in it have checksums of their own. The error of a missing entry is
+// raft.ErrLogNotFound.
 func (l *Log) AppendPayload(dst []byte, index uint64, off, n int) ([]byte, error) {
 	l.mu.RLock()
 	if e := l.recent.get(index); e != nil {
@@ -199,7 +210,7 @@ func (l *Log) Replay(from, to uint64, fn func(*raft.Log) error) error {
 	for from <= to {
 		v, err := l.pin(from)
 		if err != nil {
-			return fmt.Errorf("replay from entry %d: %w", from, err)
+			return &EntryError{Index: from, Err: err}
 		}
 		from, err = l.replaySegment(&v, &w, from, to, fn)
 		l.files.release(&v)
@@ -212,7 +223,11 @@ func (l *Log) Replay(from, to uint64, fn func(*raft.Log) error) error {
 
 // replaySegment returns the index with which to go on.
 func (l *Log) replaySegment(v *view, w *window, from, to uint64, fn func(*raft.Log) error) (uint64, error) {
-	*w = window{file: v.file, size: v.end, buf: w.buf[:0]}
+	end := v.end
+	if _, last, ok := v.frame(to); ok {
+		end = last // who wants one entry reads no more
+	}
+	*w = window{file: v.file, size: end, buf: w.buf[:0]}
 	var e raft.Log
 	for ; from <= to; from++ {
 		ref, _, ok := v.frame(from)

@@ -4,10 +4,10 @@ import (
 	"sync"
 )
 
-// reaper takes segments that retention has removed from the log off the disk:
-// the oldest first, each durably before the next, so that a crash never leaves
-// a gap. A segment that an open snapshot still has to send stays, and with it
-// those after it; after a crash they are simply of the log again.
+// reaper takes segments that retention has removed from the log off the disk. The oldest goes
+// first, each durably before the next, so that a crash never leaves a gap. A segment that an open
+// snapshot still has to send stays, and with it those after it. After a crash they are simply of
+// the log again.
 type reaper struct {
 	run sync.Mutex // held while files are removed
 

@@ -67,7 +67,7 @@ func TestDropBeforeSnapshot(t *testing.T) {
 func TestRetentionCrash(t *testing.T) {
 	const spared = 5
 	crashed := 0
-	for seed := range 400 {
+	for seed := range most(400) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 11))
 		mem, budget := vfstest.NewMem(), -1
 		o := testOptions(vfstest.Faulty(mem, func(op vfstest.Op) vfstest.Fault {
@@ -77,7 +77,7 @@ func TestRetentionCrash(t *testing.T) {
 			budget = max(budget-1, -1)
 			return vfstest.Fault{}
 		}))
-		o.sealInline = true
+		o.Inline = true
 		l := mustOpen(t, o)
 		s := mustSnapshots(t, l)
 		store(t, l, entries(1, 60, 1, 500)...)
@@ -128,7 +128,8 @@ func TestRetentionCrash(t *testing.T) {
 		}
 		l.Close()
 	}
-	if crashed < 100 {
+	t.Logf("%d crash points", crashed)
+	if crashed < most(100) {
 		t.Errorf("only %d runs lost power in the middle", crashed)
 	}
 }

@@ -20,7 +20,7 @@ func limited(t *testing.T, size int64) (Options, *vfstest.Mem) {
 		t.Fatal(err)
 	}
 	o := testOptions(disk)
-	o.SegmentBytes, o.sealInline = 32<<10, true
+	o.SegmentBytes, o.Inline = 32<<10, true
 	var err error
 	o.Reserve, err = vfs.OpenReserve(vfs.ReserveOptions{
 		Dir: testDir, FS: disk, Bytes: 8 << 10, Next: o.SegmentBytes, Room: disk.Room, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
@@ -31,7 +31,7 @@ func limited(t *testing.T, size int64) (Options, *vfstest.Mem) {
 	return o, disk
 }
 
-// TestNoRoom: entries for which there is no room are stored all or not at all, and those that a new
+// TestNoRoom: entries for which there is no room are stored all or not at all. Those that a new
 // leader brings in their place are stored when there is room.
 func TestNoRoom(t *testing.T) {
 	o, disk := limited(t, 120<<10)

@@ -41,11 +41,10 @@ func scan(w *window, h *segHeader) (scanned, error) {
 	}
 }
 
-// proof looks after a bad frame for intact headers and returns the highest
-// index that one of them says to be durable, and where it is. What was written
-// by one call can reach the disk in any order, so that a frame after a bad
-// one means nothing by itself; but a frame that was written knowing the bad one
-// to be durable means that the disk lost it.
+// proof looks after a bad frame for intact headers. It returns the highest index that one of them
+// says to be durable, and where it is. What was written by one call can reach the disk in any
+// order. So a frame after a bad one means nothing by itself. But a frame that was written knowing
+// the bad one to be durable means that the disk lost it.
 func proof(w *window, h *segHeader, from int64) (durable uint64, at int64, err error) {
 	for pos := from + align; pos+frameLen <= w.size; pos += align {
 		p, err := w.at(pos, frameLen)

@@ -31,8 +31,8 @@ type Held struct {
 	pinned *view
 }
 
-// sendOpen is how many of a log's files Held may keep open, beside those that the cache
-// keeps: clients that do not read must not use up the process's limit of open files.
+// sendOpen is how many of a log's files Held may keep open, beside those that the cache keeps.
+// Clients that do not read must not use up the process's limit of open files.
 const sendOpen = maxOpenSegments
 
 // sendAbove is the size in bytes from which the system sends a part of a file by itself. Less is
@@ -63,6 +63,17 @@ func (l *Log) Hold(index uint64) (*Held, error) {
 
 // Last is the last entry that the segment had when it was held.
 func (h *Held) Last() uint64 { return h.last }
+
+// Expect says that Send will be asked for n bytes of an entry's Data from off on. The disk can read several such parts
+// at the same time.
+func (h *Held) Expect(index uint64, off, n int) {
+	if h.pinned == nil || n < sendAbove {
+		return
+	}
+	if at, err := h.pinned.position(index, off, n); err == nil { // else Send says so
+		vfs.ReadAhead(h.pinned.file, at, n)
+	}
+}
 
 // Send sends n bytes of an entry's Data from off on. They are not verified, as by AppendPayload.
 // The error is raft.ErrLogNotFound if the segment was removed and its file not held open.

@@ -81,8 +81,8 @@ func TestSection(t *testing.T) {
 	}
 }
 
-// TestSentFilesAreNotWrittenOver: a segment that sockets were given is not recycled, whether it is
-// sent before or after it is dropped, and is readable until the end. One that was only read is.
+// TestSentFilesAreNotWrittenOver: a segment that sockets were given is not recycled, and is
+// readable until the end. It may be sent before or after it is dropped. One that was only read is.
 func TestSentFilesAreNotWrittenOver(t *testing.T) {
 	const size = 40_000 // six to a segment
 	for _, c := range []struct {

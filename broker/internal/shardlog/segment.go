@@ -25,6 +25,7 @@ type segment struct {
 	commit         uint64 // highest commit index noted
 	end            int64  // where the next frame goes
 	sealed         bool   // takes no more entries
+	lost           bool   // cannot be read until it is mended; see lost.go
 
 	mu    sync.Mutex // guards what follows
 	holds int        // who needs the file to stay; see reaper
@@ -128,10 +129,12 @@ func (c *fileCache) release(v *view) {
 	s.mu.Lock()
 	res.pins--
 	var idle func()
-	if s.gone && res.pins == 0 {
+	switch {
+	case res.pins > 0:
+	case s.gone || s.res != res: // removed, or mended since
 		res.file.Close()
 		idle, res.idle = res.idle, nil
-	} else if res.late && res.pins == 0 && s.trailed && s.res == res {
+	case res.late && s.trailed:
 		res.file.Close()
 		s.res = nil
 	}
@@ -191,7 +194,7 @@ func (c *fileCache) load(s *segment) (*resources, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open segment: %w", err)
 	}
-	refs, end, err := readRefs(f, &s.segHeader)
+	refs, end, err := readRefs(f, &s.segHeader, s.last) // which does not change while the file can be closed
 	if err != nil {
 		f.Close()
 		return nil, err
@@ -199,26 +202,20 @@ func (c *fileCache) load(s *segment) (*resources, error) {
 	return &resources{file: f, refs: refs, end: end}, nil
 }
 
-func readRefs(f vfs.File, h *segHeader) (refs []frameRef, end int64, err error) {
-	t, ok, err := readTrailer(f, h)
-	if err != nil {
+// readRefs finds the frames of a segment that was sealed with an entry.
+func readRefs(f vfs.File, h *segHeader, last uint64) (refs []frameRef, end int64, err error) {
+	p, end, err := storedRefs(f, h)
+	if err == nil {
+		return decodeRefs(p), end, nil
+	}
+	if !errors.Is(err, ErrDamaged) {
 		return nil, 0, err
-	}
-	if !ok {
-		return nil, 0, damaged(f.Name(), h.size-trailerLen, "the sealed segment's trailer is gone")
-	}
-	p := make([]byte, int64(t.count)*refLen)
-	if err := readFull(f, p, t.refs); err != nil {
-		return nil, 0, err
-	}
-	if saltedCRC(h.salt, p) == t.refsCRC {
-		return decodeRefs(p), t.end, nil
 	}
 	// A power loss can leave the trailer without them: both are written before
-	// one sync. The frames themselves were durable before.
+	// one sync. The frames themselves were durable before. A disk can damage either.
 	found, err := scan(&window{file: f, size: h.size}, h)
-	if err == nil && found.end != t.end {
-		err = damaged(f.Name(), found.end, "%s after entry %d, but the segment was sealed with entry %d", found.why, found.last, t.last)
+	if err == nil && found.last != last {
+		err = damaged(f.Name(), found.end, "%s after entry %d, but the segment was sealed with entry %d", found.why, found.last, last)
 	}
 	return found.refs, found.end, err
 }
@@ -235,6 +232,25 @@ func readTrailer(f vfs.File, h *segHeader) (t trailer, ok bool, err error) {
 	}
 	t, ok = decodeTrailer(p[:], h)
 	return t, ok, nil
+}
+
+// storedRefs reads where a segment's frames lie, as that was written when it was sealed.
+func storedRefs(f vfs.File, h *segHeader) (refs []byte, end int64, err error) {
+	t, ok, err := readTrailer(f, h)
+	if err != nil {
+		return nil, 0, err
+	}
+	if !ok {
+		return nil, 0, damaged(f.Name(), h.size-trailerLen, "the sealed segment's trailer is gone")
+	}
+	refs = make([]byte, int64(t.count)*refLen)
+	if err := readFull(f, refs, t.refs); err != nil {
+		return nil, 0, err
+	}
+	if saltedCRC(h.salt, refs) != t.refsCRC {
+		return nil, 0, damaged(f.Name(), t.refs, "the positions of the entries do not match their checksum")
+	}
+	return refs, t.end, nil
 }
 
 // readFull reads exactly len(p) bytes.

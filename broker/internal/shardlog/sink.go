@@ -131,8 +131,8 @@ func (k *sink) Close() error {
 	return k.err
 }
 
-// giveUpReserve makes room for the next try if the leader's snapshot has found none: the replica may have
-// to have it before it can delete anything. Of the shard's own snapshots Shard takes care.
+// giveUpReserve makes room for the next try if the leader's snapshot has found none. The replica
+// may have to have it before it can delete anything. Of the shard's own snapshots Shard takes care.
 func (k *sink) giveUpReserve(err error) {
 	if k.stream && vfs.NoRoom(err) {
 		k.store.log.opts.Reserve.GiveUp()

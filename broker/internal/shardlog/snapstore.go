@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/hashicorp/raft"
 
@@ -19,12 +20,11 @@ import (
 // before is restored.
 const keepSnapshots = 2
 
-// SnapshotStore implements raft.SnapshotStore beside a Log. A snapshot holds
-// state only; the entries from which it came stay in the log until retention
-// removes them. What Open returns, though, is a stream of the state and of all
-// entries that the log has up to the snapshot, so that a replica to which Raft
-// sends it ends with the same data; see stream.go. A state machine's Restore
-// finds the state in it with StateReader, and the rest is not even read then.
+// SnapshotStore implements raft.SnapshotStore beside a Log. A snapshot holds state only; the
+// entries from which it came stay in the log until retention removes them. But Open returns a
+// stream of the state and of all entries that the log has up to the snapshot (stream.go). So a
+// replica to which Raft sends it ends with the same data. A state machine's Restore finds the state
+// in it with StateReader, and the rest is not even read then.
 type SnapshotStore struct {
 	log *Log
 	dir string
@@ -36,18 +36,16 @@ type SnapshotStore struct {
 
 var _ raft.SnapshotStore = (*SnapshotStore)(nil)
 
-// NewSnapshotStore opens the snapshots of a log, in its directory. It completes
-// an install that a crash has interrupted, and returns an error that matches
-// ErrDamaged when the log begins where no snapshot reaches, or ends before the newest
-// one, which was stored when the log was durable up to there: Raft would go on after
-// the snapshot, and the log begin anew there.
+// NewSnapshotStore opens the snapshots of a log, in its directory. It completes an install that a
+// crash has interrupted. It returns an error that matches ErrDamaged when the log begins where no
+// snapshot reaches, or ends before the newest one. That one was stored when the log was durable up
+// to there. Raft would go on after the snapshot, and the log would begin again there.
 //
-// When a snapshot from the leader takes the place of entries that the leader does
-// not have, Raft goes on believing in its old last entry (hashicorp/raft #697),
-// rejects all that the leader sends and asks for the snapshot again, forever.
-// Options.OnReset is then called. Its owner must shut that Raft down, call
-// Log.ClearReset and make a new Raft on the same Log; until then the log takes
-// no entry that does not follow its last.
+// A snapshot from the leader may take the place of entries that the leader does not have. Raft then
+// goes on believing in its old last entry (hashicorp/raft #697). It rejects all that the leader
+// sends, and asks for the snapshot again, forever. Options.OnReset is then called. Its owner must
+// shut that Raft down, call Log.ClearReset and make a new Raft on the same Log. Until then the log
+// takes no entry that does not follow its last.
 func NewSnapshotStore(l *Log) (*SnapshotStore, error) {
 	s := &SnapshotStore{log: l, dir: filepath.Join(l.opts.Dir, "snapshots")}
 	if err := s.load(); err != nil {
@@ -100,21 +98,33 @@ func (s *SnapshotStore) load() error {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue // a temporary file, and removed
 		}
+		if lacks(err) {
+			return err
+		}
 		if err != nil {
 			s.log.opts.Logger.Warn("snapshot cannot be used", "err", err)
 			continue
 		}
 		s.insert(info)
 	}
-	for len(s.snaps) > 1 {
+	for len(s.snaps) > 0 {
 		f, err := s.snaps[0].openState(fsys)
 		if err == nil {
 			return f.Close()
 		}
-		s.log.opts.Logger.Warn("snapshot is damaged, the one before is used", "err", err)
+		if lacks(err) {
+			return err
+		}
+		s.log.opts.Logger.Warn("snapshot is damaged, the one before is used, or all of the log", "err", err)
 		s.snaps = s.snaps[1:]
 	}
 	return nil
+}
+
+// lacks reports whether a file could not be read for want of file handles, memory or rights. That says nothing about the file.
+func lacks(err error) bool {
+	var number syscall.Errno
+	return errors.As(err, &number) && number != syscall.EIO
 }
 
 // insert is called with mu held, or before the store is shared.
@@ -131,11 +141,17 @@ func (s *SnapshotStore) insert(info *snapInfo) {
 func (s *SnapshotStore) finishOrRemove(tmp, path string) error {
 	fsys := s.log.fs
 	info, err := readSnapInfo(fsys, tmp)
+	if lacks(err) {
+		return err
+	}
 	index, term := s.log.installed()
 	if err != nil || index == 0 || info.meta.Index != index || info.meta.Term != term {
 		return fsys.Remove(tmp)
 	}
 	f, err := info.openState(fsys) // it may be a second one of the same entry, and torn
+	if lacks(err) {
+		return err
+	}
 	if err != nil {
 		return fsys.Remove(tmp)
 	}

@@ -184,7 +184,13 @@ func TestDamagedSnapshots(t *testing.T) {
 }
 
 func TestSnapshotCrash(t *testing.T) {
-	for seed := range 300 {
+	crashed := 0
+	defer func() {
+		if t.Logf("%d crash points", crashed); crashed < most(100) {
+			t.Error("the test does not test")
+		}
+	}()
+	for seed := range most(300) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 7))
 		mem := vfstest.NewMem()
 		budget := -1
@@ -195,7 +201,7 @@ func TestSnapshotCrash(t *testing.T) {
 			budget = max(budget-1, -1)
 			return vfstest.Fault{}
 		}))
-		o.sealInline = true
+		o.Inline = true
 		l := mustOpen(t, o)
 		store(t, l, entries(1, 40, 1, 300)...)
 		s := mustSnapshots(t, l)
@@ -208,6 +214,9 @@ func TestSnapshotCrash(t *testing.T) {
 			if persist(s, i, 1) == nil {
 				newest = i
 			}
+		}
+		if budget == 0 {
+			crashed++
 		}
 		budget = -1
 		l.Close()

@@ -17,16 +17,16 @@ var errNotFound = errors.New("not found")
 
 const stableSlotLen = 4096
 
-// Raft stores a vote in two steps: its term, then for whom. Between them the one it was for
-// in an earlier term must not be there: a node that is killed then would find that it has voted
-// for that one, and say so without comparing logs. To nobody is as good as to somebody else.
+// Raft stores a vote in two steps: its term, then for whom. Between them the one it was for in an
+// earlier term must not be there. A node that is killed then would find that it has voted for that
+// one, and say so without comparing logs. To nobody is as good as to somebody else.
 const (
 	voteTerm = "LastVoteTerm"
 	voteFor  = "LastVoteCand"
 )
 
-// stable is Raft's vote and term: a handful of small values, written durably
-// and atomically each time, all of them together into one slot of a slotFile.
+// stable is Raft's vote and term, a handful of small values. They are written durably and
+// atomically each time, all of them together into one slot of a slotFile.
 type stable struct {
 	mu     sync.Mutex // guards what follows
 	slots  *slotFile
@@ -49,8 +49,8 @@ func openStable(fsys vfs.FS, dir string) (*stable, error) {
 		slots.close()
 		return nil, damaged(name, 0, "%v", err)
 	}
-	// What a killed process wrote last may be in the page cache only, and Raft
-	// repeats a vote that it finds here without storing it again.
+	// What a killed process wrote last may be in the page cache only. Raft repeats a vote that it
+	// finds here without storing it again.
 	if err := slots.file.Sync(); err != nil {
 		slots.close()
 		return nil, fmt.Errorf("open stable store: %w", err)

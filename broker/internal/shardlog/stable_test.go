@@ -41,8 +41,8 @@ func TestStableStore(t *testing.T) {
 	}
 }
 
-// TestHalfAVote: a node that is killed between the term of its vote and whom it is for has not voted for whom it voted for
-// before.
+// TestHalfAVote: a node may be killed between the term of its vote and whom it is for. It has not
+// voted for whom it voted for before.
 func TestHalfAVote(t *testing.T) {
 	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	if err := errors.Join(l.SetUint64([]byte("LastVoteTerm"), 1), l.Set([]byte("LastVoteCand"), []byte("2")), l.SetUint64([]byte("LastVoteTerm"), 2)); err != nil {
@@ -57,6 +57,8 @@ func TestHalfAVote(t *testing.T) {
 // A power loss in the middle of any number of unsynced bytes leaves the newest
 // value that was acknowledged, or the one being written.
 func TestStableStoreCrash(t *testing.T) {
+	crashed := 0
+	defer func() { t.Logf("%d crash points", crashed) }()
 	for seed := range 200 {
 		rng := rand.New(rand.NewPCG(uint64(seed), 2))
 		mem := vfstest.NewMem()
@@ -80,6 +82,7 @@ func TestStableStoreCrash(t *testing.T) {
 					acked = tried
 				}
 			}
+			crashed++ // it goes on until the power fails
 			seen := ""
 			if seed%2 == 0 { // a process in between acts on what it finds
 				mem = mem.Kill()

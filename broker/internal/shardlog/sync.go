@@ -33,9 +33,9 @@ func (l *Log) SyncTo(index uint64) error {
 	return l.syncWritten()
 }
 
-// syncWritten makes durable what is written, oldest first. It is called with syncing
-// held: the system tells of a failed write only once for each open file, so that of
-// two who sync one at a time the second would take lost entries for durable.
+// syncWritten makes durable what is written, oldest first. It is called with syncing held. The
+// system tells of a failed write only once for each open file. So of two who sync one at a time,
+// the second would take lost entries for durable.
 func (l *Log) syncWritten() error {
 	if err := l.Failure(); err != nil {
 		return err

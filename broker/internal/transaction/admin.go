@@ -16,7 +16,7 @@ func (c *Coordinator) All() (map[string]*Transaction, error) {
 	if err := c.enter(); err != nil {
 		return nil, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	all := make(map[string]*Transaction, len(c.ids))
 	for id, e := range c.ids {
 		if e.t != nil {
@@ -28,11 +28,16 @@ func (c *Coordinator) All() (map[string]*Transaction, error) {
 
 // Describe returns what is known of a transactional id.
 func (c *Coordinator) Describe(id string) (*Transaction, error) {
-	all, err := c.All()
-	if err == nil && all[id] == nil {
-		err = fmt.Errorf("transactional id %q: %w", id, kerr.TransactionalIDNotFound)
+	if c.machine.used() {
+		if err := c.enter(); err != nil {
+			return nil, err
+		}
+		defer c.tenure.Unlock()
+		if e := c.ids[id]; e != nil && e.t != nil {
+			return e.t, nil
+		}
 	}
-	return all[id], err
+	return nil, fmt.Errorf("transactional id %q: %w", id, kerr.TransactionalIDNotFound)
 }
 
 // Abort aborts a producer's open transaction, as an operator wants, and fences the producer. A commit that is decided is finished: then the
@@ -41,12 +46,12 @@ func (c *Coordinator) Abort(ctx context.Context, p Producer) error {
 	if err := c.enter(); err != nil {
 		return err
 	}
-	id, known := c.producers[p.ID]
-	c.mu.Unlock()
-	if !known {
-		return fmt.Errorf("no transactional id has producer id %d: %w", p.ID, kerr.InvalidProducerIDMapping)
+	id, err := c.idOf(p.ID, nil)
+	c.tenure.Unlock()
+	if err != nil {
+		return err
 	}
-	_, err := c.change(ctx, id, func(e *entry) (*Transaction, error) {
+	_, err = c.change(ctx, id, func(e *entry) (*Transaction, error) {
 		if e.t == nil || e.t.ProducerID != p.ID || e.t.Epoch > p.Epoch || e.t.State != Ongoing {
 			return nil, fmt.Errorf("that transaction has ended: %w", kerr.InvalidProducerEpoch)
 		}
@@ -67,7 +72,7 @@ func (c *Coordinator) Present(ctx context.Context, producer int64) (number int64
 	if err := c.enter(); err != nil {
 		return 0, nil, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	if t := c.of(producer); t != nil {
 		return t.Number, t.Parts, nil
 	}

@@ -11,33 +11,31 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"lockstep/broker/internal/group"
-	"lockstep/broker/internal/partition"
+	"lockstep/broker/internal/mutant"
 	"lockstep/broker/internal/shard"
 )
 
 // Shard is what a Coordinator needs of its shard; *shard.Shard is one.
 type Shard interface {
-	// Status must be cheap and must not wait for a Propose.
-	Status() shard.Status
+	shard.Led
 	// Propose returns the Machine's result once the command is applied here.
 	Propose(ctx context.Context, kind byte, cmd []byte) (any, error)
 	// LocalReadIndex returns once a majority has confirmed that this node leads, after the call began.
 	LocalReadIndex(ctx context.Context) ([]byte, error)
-	Watch(w *partition.Watcher)
-	Unwatch(w *partition.Watcher)
 }
 
 const (
 	// DefaultMaxTimeout is the longest time-out that a producer may ask for.
 	DefaultMaxTimeout = time.Hour
-	// forgetAfter is how long a transactional id is known that nobody uses. Kafka has the same.
-	forgetAfter = 7 * 24 * time.Hour
-	// patience is how long a request waits for the change before it, and EndTxn for the shards that take part.
+	// DefaultExpiration is how long a transactional id is known that nobody uses. Kafka has the same.
+	DefaultExpiration = 7 * 24 * time.Hour
+	// patience is how long a request waits for this node to take over and for the change before it, and EndTxn for the shards that
+	// take part.
 	patience       = time.Second
+	takesOver      = 5 * time.Millisecond
 	proposeTimeout = 10 * time.Second
 	lookEvery      = time.Second            // for what is due
 	gather         = 100 * time.Millisecond // how long completions wait for each other
-	fenceRetry     = 100 * time.Millisecond
 )
 
 // Options are what a Coordinator needs of others.
@@ -49,8 +47,13 @@ type Options struct {
 	// GroupShard returns the shard in which a consumer group lives.
 	GroupShard func(group string) uint32
 	MaxTimeout time.Duration // 0: DefaultMaxTimeout
-	Log        *slog.Logger
-	Now        func() time.Time // nil: time.Now
+	// Expiration is how long a transactional id is known that nobody uses; 0: DefaultExpiration. The coordinator has the log
+	// commit that an id is forgotten, so all replicas forget the same ones.
+	Expiration time.Duration
+	// MaxIDs is how many ids the shard may have for long; 0: any number. See crowd.go.
+	MaxIDs int
+	Log    *slog.Logger
+	Now    func() time.Time // nil: time.Now
 }
 
 // Coordinator is a node's share in coordinating the transactional ids of one shard. It is safe for concurrent use.
@@ -60,18 +63,17 @@ type Coordinator struct {
 	shard   Shard
 	Options
 
-	mu        sync.Mutex        // guards what follows, and all entries
-	epoch     int32             // of the leadership; 0 when there is none
+	tenure *shard.Tenure // its lock guards what follows, and all entries
+
 	ids       map[string]*entry // nil when there is no leadership
-	producers map[int64]string  // transactional ids by their producer id
-	leading   context.Context   // ends with the leadership, by leaves
+	moving    map[string]*entry // those of ids that move; see entry.moves
+	looked    time.Time         // when all ids were last looked at, for those that nobody uses
+	crowd     crowd
+	producers map[int64]string // transactional ids by their producer id
+	changing  sync.WaitGroup   // changes on their way to the log; there are no new ones without leadership
+	leading   context.Context  // ends with the leadership, by leaves
 	leaves    context.CancelFunc
 	wanted    bool // somebody has asked for a transactional id
-
-	poke    chan struct{} // makes Run look now
-	closing context.Context
-	close   context.CancelFunc
-	tasks   sync.WaitGroup
 }
 
 // entry is a transactional id in the memory of its coordinator.
@@ -80,6 +82,12 @@ type entry struct {
 	busy     chan struct{} // closed when the change that is under way is over; nil: there is none
 	unstored bool          // t is complete, and the log has yet to hear of it
 	speaker  group.Speaker
+	groups   firstOffsets
+}
+
+// moves reports whether something will be due soon: the transaction is open, or the log has yet to hear of its end.
+func (e *entry) moves() bool {
+	return e.t != nil && (e.t.State == Ongoing || e.t.State.Decided() || e.unstored)
 }
 
 // NewCoordinator returns the coordinator of the transactional ids in a shard, whose replicated state is m.
@@ -87,136 +95,104 @@ func NewCoordinator(m *Machine, s Shard, o Options) *Coordinator {
 	if o.MaxTimeout == 0 {
 		o.MaxTimeout = DefaultMaxTimeout
 	}
+	if o.Expiration == 0 {
+		o.Expiration = DefaultExpiration
+	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	c := &Coordinator{machine: m, shard: s, Options: o, poke: make(chan struct{}, 1)}
-	c.closing, c.close = context.WithCancel(context.Background())
+	c := &Coordinator{machine: m, shard: s, Options: o, crowd: crowd{most: o.MaxIDs, longest: o.Expiration, keep: o.Expiration}}
+	c.tenure = shard.NewTenure(s, shard.Duties{Of: "transactions", Needed: c.needed, Begin: c.begin, Resign: c.resign, Due: c.due, Log: o.Log})
 	return c
 }
 
 // Close ends Run and whatever waits here, and returns when what the coordinator has begun has ended.
-func (c *Coordinator) Close() {
-	c.close()
-	c.resign()
-	c.tasks.Wait()
-}
+func (c *Coordinator) Close() { c.tenure.Close() }
 
 // Run takes over and leaves it as the shard's leadership comes and goes, and does what is due. It returns when ctx ends
 // or Close is called, closed. Call it once.
-func (c *Coordinator) Run(ctx context.Context) {
-	defer c.Close()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stop := context.AfterFunc(c.closing, cancel)
-	defer stop()
-	w := partition.NewWatcher()
-	c.shard.Watch(w)
-	defer c.shard.Unwatch(w)
-	for {
-		timer := time.NewTimer(c.step(ctx))
-		select {
-		case <-ctx.Done():
-			timer.Stop()
-			return
-		case <-w.C():
-		case <-c.poke:
-		case <-timer.C:
-		}
-		timer.Stop()
-	}
-}
-
-// step does whatever is due and returns how long nothing more will be.
-func (c *Coordinator) step(ctx context.Context) time.Duration {
-	st := c.shard.Status()
-	leads := st.Role == shard.Leader && st.Ready
-	c.mu.Lock()
-	epoch := c.epoch
-	c.mu.Unlock()
-	if epoch != 0 && (!leads || epoch != st.Epoch) {
-		c.resign()
-		epoch = 0
-	}
-	if leads && epoch == 0 && c.needed() {
-		if err := c.beginLeadership(ctx, st.Epoch); err != nil {
-			c.Log.Warn("cannot take the shard's transactions over", "epoch", st.Epoch, "err", err)
-			return fenceRetry
-		}
-	}
-	return c.due()
-}
+func (c *Coordinator) Run(ctx context.Context) { c.tenure.Run(ctx) }
 
 // needed reports whether the shard has transactional ids, or is asked for one: where nobody uses transactions, nothing is
 // written.
 func (c *Coordinator) needed() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+	c.tenure.Lock()
+	defer c.tenure.Unlock()
 	return c.wanted || c.machine.used()
 }
 
-// beginLeadership fences earlier leaderships, loads what they left, and goes on with what they decided.
-func (c *Coordinator) beginLeadership(ctx context.Context, epoch int32) error {
+// begin fences earlier leaderships, loads what they left, and goes on with what they decided. The last one here may have had the same epoch,
+// which fences nothing. So its changes have to be through first.
+func (c *Coordinator) begin(ctx context.Context, epoch int32) (take func(), err error) {
+	c.changing.Wait()
 	if err := c.propose(ctx, command{epoch: epoch}); err != nil {
-		return fmt.Errorf("fence: %w", err)
+		return nil, fmt.Errorf("fence: %w", err)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err := c.closing.Err(); err != nil {
-		return fmt.Errorf("closed: %w", err) // Close has resigned already
-	}
-	c.epoch, c.ids, c.producers = epoch, map[string]*entry{}, map[int64]string{}
-	c.leading, c.leaves = context.WithCancel(c.closing)
-	for id, t := range c.machine.All() {
-		e := &entry{t: t}
-		c.ids[id], c.producers[t.ProducerID] = e, id
-		if t.State.Decided() {
-			c.end(e)
+	return func() {
+		c.ids, c.moving, c.producers, c.looked = map[string]*entry{}, map[string]*entry{}, map[int64]string{}, time.Time{}
+		c.leading, c.leaves = context.WithCancel(c.tenure.Closing())
+		for id, t := range c.machine.All() {
+			switch {
+			case mutant.Is(mutant.ForgetsParts):
+				t = new(*t)
+				t.Parts = nil
+			case mutant.Is(mutant.TakesCommitBack) && t.State == PrepareCommit:
+				t = t.decide(false, t.Updated)
+			}
+			e := &entry{t: t}
+			c.ids[id], c.producers[t.ProducerID] = e, id
+			if e.moves() {
+				c.moving[id] = e
+			}
+			if t.State.Decided() {
+				c.end(e)
+			}
 		}
-	}
-	c.Log.Debug("coordinating transactions", "epoch", epoch, "ids", len(c.ids))
-	return nil
+		c.Log.Debug("coordinating transactions", "epoch", epoch, "ids", len(c.ids))
+	}, nil
 }
 
-// resign leaves the leadership, if there is one, and sends everybody who waits away.
+// resign forgets the transactional ids and sends everybody who waits away. The lock is held.
 func (c *Coordinator) resign() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.leave()
-}
-
-// leave is resign with the lock held.
-func (c *Coordinator) leave() {
-	if c.epoch == 0 {
-		return
-	}
 	c.leaves()
 	for _, e := range c.ids {
 		e.free()
 	}
-	c.epoch, c.ids, c.producers = 0, nil, nil
-	c.wake()
+	c.ids, c.moving, c.producers = nil, nil, nil
+	c.tenure.Poke()
 }
 
-// enter takes the lock for an operation of the leadership; unless it fails, the caller unlocks.
+// enter takes the lock for an operation of the leadership; unless it fails, the caller unlocks. Who asks first makes Run take over.
 func (c *Coordinator) enter() error {
-	st := c.shard.Status()
-	if st.Role != shard.Leader || c.closing.Err() != nil {
-		return kerr.NotCoordinator
+	err := c.tenure.Enter()
+	if errors.Is(err, kerr.CoordinatorLoadInProgress) {
+		c.tenure.Lock()
+		defer c.tenure.Unlock()
+		if !c.wanted {
+			c.wanted = true
+			c.tenure.Poke()
+		}
 	}
-	c.mu.Lock()
-	if st.Ready && c.epoch == st.Epoch {
-		return nil
+	return err
+}
+
+// enterSoon is enter, and waits until ctx ends for this node to take over, which takes milliseconds. Clients would repeat their request
+// only after a pause.
+func (c *Coordinator) enterSoon(ctx context.Context) error {
+	for {
+		err := c.enter()
+		if !errors.Is(err, kerr.CoordinatorLoadInProgress) {
+			return err
+		}
+		select {
+		case <-time.After(takesOver):
+		case <-ctx.Done():
+			return err
+		}
 	}
-	if !c.wanted {
-		c.wanted = true
-		c.wake()
-	}
-	c.mu.Unlock()
-	return kerr.CoordinatorLoadInProgress
 }
 
 // free ends the change that is under way. The lock is held.
@@ -233,7 +209,7 @@ func (c *Coordinator) change(ctx context.Context, id string, fn func(e *entry) (
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	for {
-		if err := c.enter(); err != nil {
+		if err := c.enterSoon(ctx); err != nil {
 			return nil, err
 		}
 		e := c.ids[id]
@@ -241,7 +217,7 @@ func (c *Coordinator) change(ctx context.Context, id string, fn func(e *entry) (
 			e = &entry{}
 		}
 		if busy := e.busy; busy != nil {
-			c.mu.Unlock()
+			c.tenure.Unlock()
 			select {
 			case <-busy:
 				continue
@@ -251,36 +227,56 @@ func (c *Coordinator) change(ctx context.Context, id string, fn func(e *entry) (
 		}
 		next, err := fn(e)
 		if err != nil || next == e.t {
-			c.mu.Unlock()
-			return next, err
+			epoch := c.tenure.Epoch()
+			c.tenure.Unlock()
+			return next, c.confirmed(ctx, epoch, err)
 		}
 		c.ids[id] = e
 		changes := map[string]*Transaction{id: next}
 		epoch := c.reserve(changes)
-		c.mu.Unlock()
+		c.tenure.Unlock()
 		return next, c.commit(epoch, changes)
 	}
 }
 
-// reserve keeps others from changing ids until commit is through. The lock is held, and none of the ids is busy.
+// confirmed returns an answer that a leadership has made from its memory, once a majority has confirmed that leadership. A successor may
+// know of later transactions and epochs. What only has the request repeated needs no majority.
+func (c *Coordinator) confirmed(ctx context.Context, epoch int32, answer error) error {
+	if errors.Is(answer, errNoID) || errors.Is(answer, kerr.CoordinatorLoadInProgress) {
+		return answer
+	}
+	if _, err := c.shard.LocalReadIndex(ctx); err != nil {
+		return fmt.Errorf("%w: %w", kerr.NotCoordinator, err)
+	}
+	if c.shard.Status().Epoch != epoch {
+		return errSucceeded
+	}
+	return answer
+}
+
+var errSucceeded = fmt.Errorf("%w: another leadership has begun", kerr.NotCoordinator)
+
+// reserve keeps others from changing ids until commit is through, which has to follow. The lock is held, and none of the ids is busy.
 func (c *Coordinator) reserve(ids map[string]*Transaction) (epoch int32) {
+	c.changing.Add(1)
 	for id := range ids {
 		c.ids[id].busy = make(chan struct{})
 	}
-	return c.epoch
+	return c.tenure.Epoch()
 }
 
 // commit has what becomes of reserved ids committed, and then has decided transactions end.
 func (c *Coordinator) commit(epoch int32, ids map[string]*Transaction) error {
-	err := c.propose(c.closing, command{epoch: epoch, ids: ids})
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.epoch != epoch {
-		return fmt.Errorf("%w: another leadership has begun", kerr.NotCoordinator)
+	defer c.changing.Done()
+	err := c.propose(c.tenure.Closing(), command{epoch: epoch, ids: ids})
+	c.tenure.Lock()
+	defer c.tenure.Unlock()
+	if c.tenure.Epoch() != epoch {
+		return errSucceeded
 	}
 	if err != nil {
 		// The command may still be committed. The next leadership knows, as it begins behind it in the log.
-		c.leave()
+		c.tenure.Resign()
 		return err
 	}
 	for id, t := range ids {
@@ -304,6 +300,11 @@ func (c *Coordinator) set(id string, e *entry, t *Transaction) {
 		delete(c.ids, id)
 	} else {
 		c.producers[t.ProducerID] = id
+	}
+	if e.moves() {
+		c.moving[id] = e
+	} else {
+		delete(c.moving, id)
 	}
 }
 

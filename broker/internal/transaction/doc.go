@@ -11,12 +11,13 @@
 // # Order of reading
 //
 // state.go has the states of a transactional id, and what each request makes of them, as pure functions. machine.go
-// and codec.go are what is stored. coordinator.go has leaderships, and requests.go the requests. end.go is what follows a
-// decision, and due.go has time-outs.
+// and codec.go are what is stored. coordinator.go has what begins and ends with a leadership, which shard/tenure.go
+// follows, and requests.go the requests. end.go is what follows a decision, and due.go has time-outs.
 //
 // # The protocol
 //
-// It is Kafka's first one (KIP-98, 360, 447): clients name partitions and groups before they write to them.
+// In Kafka's first one (KIP-98, 360, 447) clients name partitions and groups before they write to them. In that of KIP-890 leaders
+// do so for them, and each end raises the producer's epoch.
 //
 //	Empty ──add──▶ Ongoing ──end──▶ PrepareCommit ──all shards have ended it──▶ CompleteCommit ──add──▶ Ongoing
 //	                  │
@@ -29,5 +30,6 @@
 //   - The next transaction begins only with, or after, the command that completes the last one.
 //   - A connection that is new to the coordinator has to ask twice: what comes late from a connection that its client has given up
 //     has no effect.
+//   - A producer hears of success, or of an error that ends it, only after a commit or after a majority has confirmed the coordinator.
 //   - The lock is never held across a Propose, or a call to another node.
 package transaction

@@ -33,20 +33,20 @@ func (c *Coordinator) end(e *entry) {
 		e.busy = make(chan struct{})
 	}
 	ctx, t := c.leading, e.t
-	c.tasks.Go(func() {
+	c.tenure.Tasks.Go(func() {
 		var calls sync.WaitGroup
 		for shard, end := range c.endsOf(t) {
 			calls.Go(func() { c.endIn(ctx, shard, end) })
 		}
 		calls.Wait()
-		c.mu.Lock()
-		defer c.mu.Unlock()
+		c.tenure.Lock()
+		defer c.tenure.Unlock()
 		if ctx.Err() != nil {
 			return // the next leadership goes on with it
 		}
 		e.t, e.unstored = t.complete(c.Now().UnixMilli()), true
 		e.free()
-		c.wake()
+		c.tenure.Poke()
 	})
 }
 
@@ -90,16 +90,9 @@ func (c *Coordinator) endIn(ctx context.Context, shard uint32, end End) {
 	}
 }
 
-// wake makes Run look what is due. The lock is held, or not.
-func (c *Coordinator) wake() {
-	select {
-	case c.poke <- struct{}{}:
-	default:
-	}
-}
-
-// Ending reports whether a producer's newest transaction has that number, and is ending now. A shard's leader asks that when an
-// end reaches it, and it does not know which transaction is open there: an earlier leader took its batches.
+// Ending reports whether a producer's newest transaction has that number, and is ending now. A
+// shard's leader asks that when an end reaches it, and it does not know which transaction is open
+// there. An earlier leader took its batches.
 func (c *Coordinator) Ending(ctx context.Context, producer, number int64) (now bool, err error) {
 	if _, err := c.shard.LocalReadIndex(ctx); err != nil {
 		return false, fmt.Errorf("%w: %w", kerr.NotCoordinator, err)
@@ -107,7 +100,7 @@ func (c *Coordinator) Ending(ctx context.Context, producer, number int64) (now b
 	if err := c.enter(); err != nil {
 		return false, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
 	t := c.of(producer)
 	return t != nil && t.Number == number && t.State.Decided(), nil
 }

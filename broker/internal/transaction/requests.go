@@ -25,6 +25,11 @@ func (c *Coordinator) Begin(ctx context.Context, by string, id string, had Produ
 	for {
 		t, err := c.change(ctx, id, func(e *entry) (*Transaction, error) {
 			now := c.Now().UnixMilli()
+			if e.t == nil {
+				if err := c.crowd.full(len(c.ids)); err != nil {
+					return nil, err
+				}
+			}
 			if e.t == nil || e.t.State != Ongoing {
 				if fresh == none && (e.t == nil || e.t.Epoch >= lastEpoch) {
 					return nil, errNoID
@@ -32,6 +37,7 @@ func (c *Coordinator) Begin(ctx context.Context, by string, id string, had Produ
 				next, err := renew(e.t, had, int32(timeout.Milliseconds()), fresh, now)
 				if err == nil {
 					e.speaker = group.NewSpeaker(by)
+					e.groups.begin(e.t == nil || next.producer() != e.t.producer())
 				}
 				return next, err
 			}
@@ -64,7 +70,9 @@ func (c *Coordinator) Add(ctx context.Context, by string, id string, p Producer,
 		if err := e.speaker.Hears(by, func() string { return named(parts, groups) }); err != nil {
 			return nil, err
 		}
-		return e.t.add(parts, groups, c.Now().UnixMilli()), nil
+		next := e.t.add(parts, groups, c.Now().UnixMilli())
+		e.groups.add(groups, next.Number)
+		return next, nil
 	})
 	return err
 }
@@ -138,28 +146,23 @@ func (c *Coordinator) EndBumping(ctx context.Context, id string, p Producer, com
 }
 
 // Join has partitions and groups take part in a producer's transaction, which begins if there is none, and returns its number. Producers that have
-// an epoch for each transaction do not name them beforehand.
-func (c *Coordinator) Join(ctx context.Context, p Producer, parts []Part, groups []string) (number int64, err error) {
+// an epoch for each transaction do not name them beforehand. claimed is as for idOf.
+func (c *Coordinator) Join(ctx context.Context, claimed *string, p Producer, parts []Part, groups []string) (number int64, err error) {
 	if err := c.enter(); err != nil {
 		return 0, err
 	}
-	id, known := c.producers[p.ID]
-	c.mu.Unlock()
-	if !known {
-		return 0, fmt.Errorf("no transactional id has producer id %d: %w", p.ID, kerr.InvalidProducerIDMapping)
+	id, err := c.idOf(p.ID, claimed)
+	epoch := c.tenure.Epoch()
+	c.tenure.Unlock()
+	if err != nil {
+		return 0, c.confirmed(ctx, epoch, err)
 	}
-	joined := true
 	t, err := c.change(ctx, id, func(e *entry) (*Transaction, error) {
 		if err := e.t.check(p); err != nil {
 			return nil, err
 		}
-		next := e.t.add(parts, groups, c.Now().UnixMilli())
-		joined = next == e.t
-		return next, nil
+		return e.t.add(parts, groups, c.Now().UnixMilli()), nil
 	})
-	if err == nil && joined { // nothing was committed just now, which only a coordinator can
-		_, err = c.shard.LocalReadIndex(ctx)
-	}
 	if err != nil {
 		return 0, err
 	}
@@ -169,11 +172,11 @@ func (c *Coordinator) Join(ctx context.Context, p Producer, parts []Part, groups
 // awaitEnd waits for a decided transaction to end, for a while.
 func (c *Coordinator) awaitEnd(ctx context.Context, id string) {
 	var busy chan struct{}
-	c.mu.Lock()
+	c.tenure.Lock()
 	if e := c.ids[id]; e != nil {
 		busy = e.busy
 	}
-	c.mu.Unlock()
+	c.tenure.Unlock()
 	if busy == nil {
 		return
 	}
@@ -187,23 +190,41 @@ func (c *Coordinator) awaitEnd(ctx context.Context, id string) {
 }
 
 // Verify returns the number of a producer's transaction if partitions, and groups that get offsets with it, take part now. A
-// majority has confirmed that this node coordinates it, after it was asked.
-func (c *Coordinator) Verify(ctx context.Context, p Producer, parts []Part, groups []string) (number int64, err error) {
+// majority has confirmed that this node coordinates it, after it was asked. first says that the producer has certainly never had a
+// transaction with any of the groups before. claimed is as for idOf.
+func (c *Coordinator) Verify(ctx context.Context, claimed *string, p Producer, parts []Part, groups []string) (number int64, first bool, err error) {
 	if _, err := c.shard.LocalReadIndex(ctx); err != nil {
-		return 0, fmt.Errorf("%w: %w", kerr.NotCoordinator, err)
+		return 0, false, fmt.Errorf("%w: %w", kerr.NotCoordinator, err)
 	}
 	if err := c.enter(); err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	defer c.mu.Unlock()
+	defer c.tenure.Unlock()
+	id, err := c.idOf(p.ID, claimed)
+	if err != nil {
+		return 0, false, err
+	}
 	t := c.of(p.ID)
 	if err := t.check(p); err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	if t.State != Ongoing || t.add(parts, groups, 0) != t {
-		return 0, fmt.Errorf("not all of it takes part in the producer's transaction: %w", kerr.InvalidTxnState)
+		return 0, false, fmt.Errorf("not all of it takes part in the producer's transaction: %w", kerr.InvalidTxnState)
 	}
-	return t.Number, nil
+	return t.Number, c.ids[id].groups.in(groups, t.Number), nil
+}
+
+// idOf returns a producer's transactional id. claimed is the one that its client has named, and has the right to. Operators name none, and
+// nodes of level 3 do not tell it. The lock is held.
+func (c *Coordinator) idOf(producer int64, claimed *string) (string, error) {
+	id, known := c.producers[producer]
+	switch {
+	case claimed != nil && (!known || *claimed != id):
+		return "", fmt.Errorf("the transactional id does not have producer id %d: %w", producer, kerr.InvalidProducerIDMapping)
+	case !known:
+		return "", fmt.Errorf("no transactional id has producer id %d: %w", producer, kerr.InvalidProducerIDMapping)
+	}
+	return id, nil
 }
 
 // of returns what is known of a producer's transactional id; nil for no such producer. The lock is held.

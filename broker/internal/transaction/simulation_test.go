@@ -26,6 +26,8 @@ type world struct {
 	ids    int64
 	ends   map[ended]bool     // how a transaction ended in a shard
 	newest map[[2]int64]int64 // by shard and producer: the newest transaction that has ended there
+
+	expiration time.Duration // of transactional ids; 0: the default
 }
 
 type ended struct{ shard, producer, number int64 }
@@ -99,6 +101,7 @@ func (w *world) start() *Coordinator {
 	w.mu.Unlock()
 	c := NewCoordinator(w.machine, s, Options{
 		End:        w.end,
+		Expiration: w.expiration,
 		GroupShard: func(string) uint32 { return 2 },
 		NewProducerID: func(context.Context) (int64, error) {
 			w.mu.Lock()
@@ -185,12 +188,12 @@ func (w *world) client(bumping bool, id string, coordinator func() *Coordinator)
 		number, at := int64(0), p
 		var err error
 		if bumping {
-			err = repeat("join", func(c *Coordinator) (err error) { number, err = c.Join(ctx, p, parts, nil); return err })
+			err = repeat("join", func(c *Coordinator) (err error) { number, err = c.Join(ctx, &id, p, parts, nil); return err })
 		} else {
 			err = repeat("add", func(c *Coordinator) error { return c.Add(ctx, connection, id, p, parts, nil) })
 		}
 		if err == nil {
-			err = repeat("verify", func(c *Coordinator) (err error) { number, err = c.Verify(ctx, p, parts[:1], nil); return err })
+			err = repeat("verify", func(c *Coordinator) (err error) { number, _, err = c.Verify(ctx, &id, p, parts[:1], nil); return err })
 		}
 		if err == nil && w.lucky(8) {
 			p = unknown // the client dies, and the next one fences it

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"lockstep/broker/internal/mutant"
 	"lockstep/broker/internal/partition"
 )
 
@@ -109,7 +110,7 @@ func (t *Transaction) check(p Producer) error {
 	switch {
 	case t == nil || t.ProducerID != p.ID:
 		return fmt.Errorf("the transactional id does not have producer id %d: %w", p.ID, kerr.InvalidProducerIDMapping)
-	case t.Epoch != p.Epoch:
+	case t.Epoch != p.Epoch && !mutant.Is(mutant.TakesOldEpoch):
 		return fmt.Errorf("producer epoch %d, now it is %d: %w", p.Epoch, t.Epoch, kerr.ProducerFenced)
 	}
 	return nil

@@ -1,11 +1,9 @@
 // Package vfs is the only way from Lockstep to the disk.
 //
-// What is stored must survive kill -9, power loss and failing disks, so every
-// file operation goes through the small interface FS. [OS] is the real one. On
-// Linux it uses fdatasync, fallocate, pwritev and flock; elsewhere it falls back
-// to what package os offers. Tests have their own disks in package vfstest: one in
-// memory that forgets, in a crash, whatever a real disk may forget, and one that
-// fails the operations that a test selects.
+// What is stored must survive kill -9, power loss and failing disks, so every file operation goes
+// through the small interface FS. [OS] is the real one. On Linux it uses fdatasync, fallocate,
+// pwritev and flock; elsewhere it falls back to what package os offers. Tests have their own disks
+// in package vfstest.
 //
 // What callers may rely on, and no more (it is what POSIX and ext4, xfs and
 // btrfs in their default modes give):

@@ -24,8 +24,8 @@ func (osFS) Open(name string) (File, error) { return openOS(name, os.O_RDWR) }
 // descriptorsTime is how long opening a file waits for a free file descriptor.
 const descriptorsTime = 2 * time.Second
 
-// openOS waits a moment at the limit of open files: clients that leave give theirs
-// back, and a log that cannot open its next file ends the node.
+// openOS waits a moment at the limit of open files. Clients that leave give theirs back, and a log
+// that cannot open its next file ends the node.
 func openOS(name string, flag int) (File, error) {
 	f, err := os.OpenFile(name, flag, 0o600)
 	for end := time.Now().Add(descriptorsTime); outOfDescriptors(err) && time.Now().Before(end); {

@@ -21,8 +21,8 @@ func retryEINTR(f func() error) error {
 	}
 }
 
-// datasync also forgets what was written when that fails: the page cache would go on
-// showing it, and who reads it there takes it for what is on the disk.
+// datasync also forgets what was written when that fails. The page cache would go on showing it,
+// and who reads it there takes it for what is on the disk.
 func datasync(f *os.File) error {
 	err := retryEINTR(func() error { return unix.Fdatasync(int(f.Fd())) })
 	if err != nil {

@@ -94,8 +94,8 @@ func (r *Reserve) Low() bool { return r != nil && r.low.Load() }
 // Bytes returns what is kept free.
 func (r *Reserve) Bytes() int64 { return r.o.Bytes }
 
-// Spare returns how much may be written to free more, as of the last look at the disk: what lies above the
-// reserve, and half of that.
+// Spare returns how much may be written to free more, as of the last look at the disk. That is what
+// lies above the reserve, and half of the reserve.
 func (r *Reserve) Spare() int64 { return max(0, r.usable.Load()-r.o.Bytes) + r.o.Bytes/2 }
 
 // HasRoom looks at the disk, and reports whether the next log file may be a whole one.

@@ -2,8 +2,8 @@ package vfs
 
 import "golang.org/x/sys/unix"
 
-// Room returns how large the disk is that has dir, and how much of it this process may
-// still write, in bytes; -1 where the system does not say.
+// Room returns how large the disk is that has dir, and how much of it this process may still write,
+// in bytes. Both are -1 where the system does not say.
 func Room(dir string) (total, usable int64) {
 	var st unix.Statfs_t
 	if retryEINTR(func() error { return unix.Statfs(dir, &st) }) != nil {

@@ -13,8 +13,8 @@ const sendChunk = 256 << 10
 
 // fileSender is implemented by files from which the system sends by itself.
 type fileSender interface {
-	// sendTo sends n bytes from off on. handled is false if this file or conn cannot
-	// be used in this way: what is behind the first sent bytes has yet to be sent.
+	// sendTo sends n bytes from off on. handled is false if this file or conn cannot be used in
+	// this way. Then what is behind the first sent bytes has yet to be sent.
 	sendTo(conn net.Conn, off int64, n int) (sent int, handled bool, err error)
 }
 
@@ -62,8 +62,9 @@ func noEOF(err error) error {
 	return err
 }
 
-// WriteBuffers writes all of bufs to conn. A socket takes them as they are. Any other connection gets them in pieces of
-// up to 256 KiB, since TLS makes at least one record of each piece, and one system call.
+// WriteBuffers writes all of bufs to conn. A socket takes them as they are. Any other connection
+// gets them in pieces of up to 256 KiB. TLS makes at least one record of each piece, and one system
+// call.
 func WriteBuffers(conn net.Conn, bufs net.Buffers) error {
 	if _, socket := conn.(*net.TCPConn); socket || len(bufs) == 1 {
 		_, err := bufs.WriteTo(conn)

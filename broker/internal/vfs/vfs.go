@@ -36,9 +36,8 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// WritevAt writes the buffers one after the other from off with as few
-	// system calls as possible, and returns how many bytes it wrote; fewer than
-	// all only with an error.
+	// WritevAt writes the buffers one after the other from off with as few system calls as
+	// possible. It returns how many bytes it wrote, and fewer than all only with an error.
 	WritevAt(bufs [][]byte, off int64) (int, error)
 	// Sync makes what was written, and the file's size, durable (fdatasync).
 	Sync() error
@@ -63,8 +62,8 @@ var ErrLocked = errors.New("locked by another process")
 // that is found at start was left by a crash and can be removed.
 const TempSuffix = ".tmp"
 
-// WriteFile replaces a file durably and atomically: after a crash the name has
-// the old contents or the new, never a mixture, and after a nil return the new.
+// WriteFile replaces a file durably and atomically. After a crash the name has the old contents or
+// the new, never a mixture, and after a nil return the new.
 func WriteFile(fsys FS, name string, data []byte) error {
 	tmp := name + TempSuffix
 	if err := writeSynced(fsys, tmp, data); err != nil {

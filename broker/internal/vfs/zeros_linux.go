@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// directAlign is a multiple of every disk's block size: what is written past the
-// page cache has to begin, end and lie in memory at multiples of it.
+// directAlign is a multiple of every disk's block size. What is written past the page cache has to
+// begin, end and lie in memory at multiples of it.
 const directAlign = 4 << 10
 
 // zeroPages are read only, so that the system lends the same page of zeros for all

@@ -9,8 +9,8 @@ import (
 	"lockstep/broker/internal/vfs/vfstest"
 )
 
-// TestWriteZeros: zeros are where they were asked for, and nowhere else, also for who reads through the page cache; at any
-// offset and in any file system.
+// TestWriteZeros: zeros are where they were asked for, and nowhere else, also for who reads through
+// the page cache. That holds at any offset and in any file system.
 func TestWriteZeros(t *testing.T) {
 	mem := vfstest.NewMem()
 	if err := mem.MkdirAll("/d"); err != nil {

@@ -14,9 +14,9 @@ import (
 // ErrCannot is wrapped by errors that say why there is no such thing on this machine.
 var ErrCannot = errors.New("no networks of its own for each node here")
 
-// Names: node N is in the namespace lsbenchN, behind its eth0. All are joined by a bridge, which has a namespace of its
-// own, lsbench0, since this machine's may have a firewall that keeps packets from passing through. This machine's own
-// link to it is lsbench.
+// Names: node N is in the namespace lsbenchN, behind its eth0. All are joined by a bridge, which
+// has a namespace of its own, lsbench0. This machine's may have a firewall that keeps packets from
+// passing through. This machine's own link to it is lsbench.
 const (
 	prefix = "lsbench"
 	middle = prefix + "0"

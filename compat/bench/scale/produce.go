@@ -52,8 +52,8 @@ func (l Load) Count(ctx context.Context, batches int) (Written, error) {
 // retryPause is how long Each waits before it looks for leaders again.
 const retryPause = 10 * time.Millisecond
 
-// Each writes one batch to each partition that find names, and again to those where it failed, with leaders as find
-// names them then, until all have one or ctx ends.
+// Each writes one batch to each partition that find names, and again to those where it failed. find
+// names the leaders each time. That ends when all have one, or with ctx.
 func (l Load) Each(ctx context.Context, find func(context.Context) ([]Part, error)) (time.Duration, error) {
 	start := time.Now()
 	type name struct {

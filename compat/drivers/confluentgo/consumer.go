@@ -107,8 +107,9 @@ func (c *consumer) message(m *kafka.Message) {
 	c.tell.Record(m.TopicPartition.Partition, int64(m.TopicPartition.Offset), kind, r)
 }
 
-// Seek moves an assigned partition. The library refuses one that it does not fetch at the moment (just assigned, or
-// ended by a reset): one that was assigned by hand is then assigned anew, as any program would have to do.
+// Seek moves an assigned partition. The library refuses one that it does not fetch at the moment
+// (just assigned, or ended by a reset). One that was assigned by hand is then assigned again, as
+// any program would have to do.
 func (c *consumer) Seek(partition int32, offset int64) error {
 	at := kafka.TopicPartition{Topic: &c.topic, Partition: partition, Offset: kafka.Offset(offset)}
 	err := c.client.Seek(at, 0)

@@ -1,6 +1,6 @@
-// Command confluentgo is the compatibility suite's driver for confluent-kafka-go, that is librdkafka (the static library
-// that the module brings; cgo and a C compiler are needed to build it). It speaks the protocol of
-// compat/drivers/protocol.
+// Command confluentgo is the compatibility suite's driver for confluent-kafka-go, that is
+// librdkafka. The module brings that as a static library, so cgo and a C compiler are needed to
+// build the driver. It speaks the protocol of compat/drivers/protocol.
 //
 // What this client is like:
 //
@@ -8,7 +8,7 @@
 //     event out of Poll: also what is retried by itself (a broker that refuses the connection is _TRANSPORT, all of them
 //     down _ALL_BROKERS_DOWN). An error of one partition comes as a Message whose TopicPartition.Error is set.
 //   - Reset. With auto.offset.reset=error an out-of-range position is _AUTO_OFFSET_RESET, once, and the partition is not
-//     fetched again until it is assigned anew: even a seek is refused (_STATE). With any
+//     fetched until it is assigned again: even a seek is refused (_STATE). With any
 //     other setting the reset is silent but for a log line. It is a notice "reset".
 //   - Rack. client.rack. A preferred replica is kept for 5 minutes (fixed), and given up when its connection fails. One that
 //     falls silent is given up after socket.timeout.ms: a minute.

@@ -12,7 +12,7 @@ import (
 	"lockstep/compat/drivers/protocol"
 )
 
-// recheckPreferred is how soon the client asks the leader anew which replica to read from. The default of 30 minutes
+// recheckPreferred is how soon the client asks the leader again which replica to read from. The default of 30 minutes
 // would have every test of a moved or lost preferred replica wait for it.
 const recheckPreferred = 5 * time.Second
 
@@ -116,8 +116,9 @@ func (c *consumer) Poll(timeout time.Duration) {
 	})
 }
 
-// Seek moves an assigned partition. SetOffsets serves only partitions that have been polled before, which a group's
-// member must live with; a partition that was assigned by hand is taken off and put back at its new offset.
+// Seek moves an assigned partition. SetOffsets serves only partitions that have been polled before,
+// which a group's member must live with. A partition that was assigned by hand is taken off and put
+// back at its new offset.
 func (c *consumer) Seek(partition int32, offset int64) error {
 	if c.group {
 		c.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{c.topic: {partition: {Epoch: -1, Offset: offset}}})

@@ -13,8 +13,9 @@ import (
 
 type producer struct {
 	client *kgo.Client
-	// timeout is each record's, 0 for none. It is the limit of a context and not RecordDeliveryTimeout, which counts from
-	// the record's own timestamp: one that is set, and old, has timed out before it was sent.
+	// timeout is each record's, 0 for none. It is the limit of a context and not
+	// RecordDeliveryTimeout, which counts from the record's own timestamp. A record with an old one
+	// would time out before it was sent.
 	timeout time.Duration
 	failed  atomic.Pointer[error] // the first of a record in this transaction
 }

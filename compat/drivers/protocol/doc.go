@@ -1,25 +1,27 @@
 // Package protocol is how the compatibility suite talks to a client library: JSON lines over the standard streams of
 // one process, the driver.
 //
-// It is for three readers: the suite, which starts drivers ([Start], [Process]); the two Go drivers, which only have
-// to implement [Driver] and call [Main]; and whoever wants to put a client of their own, in any language, under the
-// suite. For the last of them this page is the whole contract.
+// The suite starts drivers with [Start] and [Process]. The two Go drivers only have to implement
+// [Driver] and call [Main]. Whoever puts a client of their own under the suite, in any language,
+// has the whole contract on this page.
 //
 // # A driver
 //
-// A driver is one process with one client library in it. It reads one JSON command a line on stdin and writes one JSON
-// event a line on stdout, flushed whenever nothing more is waiting to be written; what it logs goes to stderr. When
-// stdin closes it closes all it has open and exits with status 0, within [ShutdownGrace].
+// A driver is one process with one client library in it. It reads one JSON command a line on stdin,
+// and writes one JSON event a line on stdout. It flushes whenever nothing more is waiting to be
+// written. What it logs goes to stderr. When stdin closes it closes all it has open and exits with
+// status 0, within [ShutdownGrace].
 //
-// One driver may hold several producers and consumers, each under a handle that the suite chooses. The commands of one
-// handle take effect in the order they were given; those of different handles, and their events, may overtake one
-// another, and a handle that is stuck (a producer whose broker is gone) holds up no other. Every event names the handle
-// it belongs to, and an answer names the id of its command.
+// One driver may hold several producers and consumers, each under a handle that the suite chooses.
+// The commands of one handle take effect in the order they were given. Those of different handles,
+// and their events, may overtake one another. A handle that is stuck (a producer whose broker is
+// gone) holds up no other. Every event names the handle it belongs to, and an answer names the id
+// of its command.
 //
-// Lines are UTF-8 and as long as they need to be: a driver must be ready for several MiB. Bytes are standard base64
-// with padding; null stays null, and "" is an empty value, which is not the same thing. Times called "at" are Unix
-// nanoseconds by the driver's clock, taken when the library handed the fact over; "timestamp" is a record's own, in
-// Unix milliseconds.
+// Lines are UTF-8 and as long as they need to be: a driver must be ready for several MiB. Bytes are
+// standard base64 with padding; null stays null, and "" is an empty value, which is not the same
+// thing. Times called "at" are Unix nanoseconds by the driver's clock, taken when the library
+// handed the fact over. "timestamp" is a record's own, in Unix milliseconds.
 //
 // # Commands and their answers
 //
@@ -27,8 +29,9 @@
 //	→ {"event":"info","id":1,"client":"kafka-python","version":"3.0.12","runtime":"CPython 3.11.7",
 //	   "features":["rack","group"],"codecs":["none","gzip","snappy","lz4","zstd"]}
 //
-// What the driver is. features are those of [Features] that it has, as the constants there spell them; records that need one
-// it lacks are not sent with it, nor codecs that it does not name. Scenarios do take groups for granted.
+// What the driver is. features are those of [Features] that it has, as the constants there spell
+// them. The suite sends it no record that needs a feature it lacks, and uses no codec that it does
+// not name. Scenarios do take groups for granted.
 //
 //	{"op":"open_producer","id":2,"handle":"p1","bootstrap":["127.0.0.1:9092"],"topic":"t","acks":"all","codec":"none",
 //	 "idempotent":true,"linger_ms":5,"batch_bytes":16384,"delivery_timeout_ms":120000,"max_request_bytes":1048576}
@@ -48,16 +51,17 @@
 //	→ {"event":"acked","handle":"p1","n":0,"partition":0,"offset":5,"at":…}      or
 //	→ {"event":"failed","handle":"p1","n":0,"partition":0,"error":"…","at":…}
 //
-// Sends the records, numbered first, first+1, …, to that very partition. Each is answered once, when its fate is known:
-// acked, with the offset it got (-1 where the client cannot know it: acks 0, and Java for a duplicate of an old batch);
-// or failed, which means that the client gave up, and not that the record is absent from the log. A record without a
-// timestamp, or with 0, is stamped by the client. headers may be absent; their order and duplicates are kept.
+// Sends the records, numbered first, first+1, …, to that very partition. Each is answered once,
+// when its fate is known. "acked" has the offset it got. That is -1 where the client cannot know
+// it: with acks 0, and in Java for a duplicate of an old batch. "failed" means that the client gave
+// up, and not that the record is absent from the log. A record without a timestamp, or with 0, is
+// stamped by the client. headers may be absent; their order and duplicates are kept.
 //
 //	{"op":"flush","id":3,"handle":"p1"}
 //	→ {"event":"flushed","id":3,"handle":"p1"}
 //
-// Answered after the acked or failed of every record of that handle that was sent before it; what is sent after it is
-// not waited for. A flush does not shorten the linger time.
+// Answered after the acked or failed of every record of that handle that was sent before it. What
+// is sent after it is not waited for. A flush does not shorten the linger time.
 //
 //	{"op":"open_consumer","id":4,"handle":"c1","bootstrap":["127.0.0.1:9092"],"topic":"t","partitions":[0],
 //	 "offsets":[0],"group":"","rack":"r2","max_wait_ms":500,"fetch_max_bytes":52428800,"isolation":"read_uncommitted",
@@ -66,21 +70,24 @@
 //	→ {"event":"record","handle":"c1","partition":0,"offset":5,"timestamp":…,"timestamp_type":"create",
 //	   "key":…,"value":…,"headers":[…],"at":…}
 //
-// Without a group the partitions are assigned by hand, each from its offset; absent offsets are "earliest". With a
-// group the topic is subscribed, offsets are the group's, and where it has none consumption starts at the earliest;
-// session_timeout_ms is after how long without a heartbeat the group gives the member up (at least 6000, which is twice the
-// time between the heartbeats of every library so far; one that wants them closer has to be given that as well).
-// rack absent: the client tells none. isolation absent: read_uncommitted. timestamp_type is create or append.
-// Always: CRC checks on; no automatic commits; and without a group no automatic reset, so that one is seen (below).
-// All else stays at the library's defaults: nothing is set to make a broker look good.
+// Without a group the partitions are assigned by hand, each from its offset; absent offsets are
+// "earliest". With a group the topic is subscribed, and offsets are the group's. Where it has none,
+// consumption starts at the earliest. session_timeout_ms is after how long without a heartbeat the
+// group gives the member up. It is at least 6000, which is twice the time between the heartbeats of
+// every library so far. A library that wants them closer has to be given that as well. rack absent:
+// the client tells none. isolation absent: read_uncommitted. timestamp_type is create or append.
+// Always: CRC checks on; no automatic commits; and without a group no automatic reset, so that one
+// is seen (below). All else stays at the library's defaults: nothing is set to make a broker look
+// good.
 //
 // In between come notices, which need no answer:
 //
 //	→ {"event":"notice","handle":"c1","kind":"error","error":"…","at":…}
 //
-// kind is reset (the library found its position out of range or the log cut back), rebalance (a group's assignment
-// came or went; error tells which), error (whatever else it reports, also what it retries by itself). A notice that only
-// repeats the handle's last one is told at most once a second.
+// kind is reset when the library found its position out of range or the log cut back. It is
+// rebalance when a group's assignment came or went; error tells which. It is error for whatever
+// else the library reports, also what it retries by itself. A notice that only repeats the handle's
+// last one is told at most once a second.
 //
 //	{"op":"seek","id":5,"handle":"c1","partition":0,"offset":3}  → {"event":"sought","id":5,"handle":"c1"}
 //
@@ -120,7 +127,8 @@
 //
 //	→ {"event":"error","id":8,"handle":"c1","fatal":false,"error":"commit: …"}
 //
-// answers a command that the library refused; the handle stays as it was (an open that is refused leaves none). With
-// "fatal":true the command itself made no sense (no JSON, an unknown op, a handle that is not open or opened twice):
-// a mistake of the sender's, that the suite fails on. The driver goes on after either.
+// answers a command that the library refused. The handle stays as it was (an open that is refused
+// leaves none). With "fatal":true the command itself made no sense: no JSON, an unknown op, a
+// handle that is not open or opened twice. The suite fails on that, as the mistake is the sender's.
+// The driver goes on after either.
 package protocol

@@ -9,8 +9,8 @@ import (
 type Driver interface {
 	Info() Info
 	OpenProducer(to Servers, topic string, c ProducerConfig) (Producer, error)
-	// OpenConsumer gets a Listener for what the library tells outside of Poll (it may keep it, and call it from any
-	// goroutine until Close has returned).
+	// OpenConsumer gets a Listener for what the library tells outside of Poll. It may keep the
+	// Listener, and call it from any goroutine until Close has returned.
 	OpenConsumer(to Servers, topic string, c ConsumerConfig, l Listener) (Consumer, error)
 }
 
@@ -66,7 +66,8 @@ type Listener interface {
 	Notice(kind, text string) // kind is one of the Notice constants
 }
 
-// ModuleVersion is the version of a Go module that this binary was built with: for Info, so that go.mod is the one place that pins it.
+// ModuleVersion is the version of a Go module that this binary was built with. Info tells it, so
+// that go.mod is the one place that pins it.
 func ModuleVersion(path string) string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range info.Deps {

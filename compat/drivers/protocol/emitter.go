@@ -2,12 +2,12 @@ package protocol
 
 import (
 	"bufio"
-	"encoding/json"
 	"io"
 )
 
-// emitter writes events one a line, from one goroutine, and flushes whenever none is waiting: prompt when there is
-// little to tell, and few system calls when there is much. A full pipe holds up those who emit.
+// emitter writes events one a line, from one goroutine, and flushes whenever none is waiting. So it
+// is prompt when there is little to tell, and takes few system calls when there is much. A full
+// pipe holds up those who emit.
 type emitter struct {
 	events chan Event
 	done   chan struct{}
@@ -30,14 +30,14 @@ func (e *emitter) emit(ev Event) {
 // as well, and that is what ends a driver.
 func (e *emitter) write(w *bufio.Writer) {
 	defer close(e.done)
-	lines := json.NewEncoder(w)
-	lines.SetEscapeHTML(false)
+	var line []byte
 	for ev := range e.events {
 		if ev.Event == "" {
 			_ = w.Flush()
 			return
 		}
-		_ = lines.Encode(ev)
+		line, _ = appendEvent(line[:0], &ev)
+		_, _ = w.Write(append(line, '\n'))
 		if len(e.events) == 0 {
 			_ = w.Flush()
 		}

@@ -95,31 +95,8 @@ func (e Event) MarshalJSON() ([]byte, error) {
 	}
 	h := head{e.Event, e.ID, e.Handle}
 	switch e.Event {
-	case EventAcked:
-		return json.Marshal(struct {
-			head
-			N         int64 `json:"n"`
-			Partition int32 `json:"partition"`
-			Offset    int64 `json:"offset"`
-			At        int64 `json:"at"`
-		}{h, e.N, e.Partition, e.Offset, e.At})
-	case EventFailed:
-		return json.Marshal(struct {
-			head
-			N         int64  `json:"n"`
-			Partition int32  `json:"partition"`
-			Error     string `json:"error"`
-			At        int64  `json:"at"`
-		}{h, e.N, e.Partition, e.Error, e.At})
-	case EventRecord:
-		return json.Marshal(struct {
-			head
-			Partition     int32  `json:"partition"`
-			Offset        int64  `json:"offset"`
-			TimestampType string `json:"timestamp_type"`
-			Record
-			At int64 `json:"at"`
-		}{h, e.Partition, e.Offset, e.TimestampType, e.Record, e.At})
+	case EventAcked, EventFailed, EventRecord:
+		return appendFact(nil, &e), nil
 	case EventNotice:
 		return json.Marshal(struct {
 			head

@@ -3,7 +3,6 @@ package protocol
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"lockstep/compat/internal/jsonline"
 )
 
 // ErrExited is wrapped by the errors of all calls that a driver's end cut short.
@@ -24,8 +25,9 @@ type Spec struct {
 	Dir    string   // working directory; "" is the caller's
 	Env    []string // added to the caller's environment
 	Stderr string   // file that gets what the driver logs; it is cut to nothing first
-	// OnEvent, where set, gets every event in place of the channel Events: one at a time, in order, and an answer before
-	// the Do that waits for it returns. So whatever a driver told before it answered has been seen once Do is back.
+	// OnEvent, where set, gets every event in place of the channel Events. It gets them one at a
+	// time, in order. An answer comes before the Do that waits for it returns. So whatever a driver
+	// told before it answered has been seen once Do is back.
 	OnEvent func(Event)
 }
 
@@ -86,7 +88,7 @@ func (p *Process) Info(ctx context.Context) (Info, error) {
 
 // Send sends a command as it is and waits for nothing. What is sent to a driver that has exited is lost.
 func (p *Process) Send(c Command) error {
-	line, err := json.Marshal(c)
+	line, err := appendCommand(nil, &c)
 	if err != nil {
 		return fmt.Errorf("driver %s: encode %s: %w", p.spec.Name, c.Op, err)
 	}
@@ -207,11 +209,13 @@ func (p *Process) write() {
 func (p *Process) read(stdout io.Reader, told *queue[Event]) {
 	r := bufio.NewReaderSize(stdout, 1<<16)
 	var garbage error
+	var lines reader
+	var line []byte
 	for {
-		line, err := r.ReadBytes('\n')
+		var err error
+		line, err = jsonline.Read(r, line)
 		if len(line) > 1 {
-			var e Event
-			if bad := json.Unmarshal(line, &e); bad != nil || e.Event == "" {
+			if e, bad := lines.event(line); bad != nil || e.Event == "" {
 				garbage = fmt.Errorf("it wrote what is no event: %.200q", line)
 				p.Kill() // a driver that prints to stdout would only fail later and stranger
 			} else {

@@ -2,8 +2,9 @@ package protocol
 
 import "sync"
 
-// queue is an unbounded first-in, first-out queue. Both ends of the protocol need it: a driver that is stopped or
-// stuck must not block whoever writes to it, nor a slow reader of events the process that tells them.
+// queue is an unbounded first-in, first-out queue. Both ends of the protocol need it. A driver that
+// is stopped or stuck must not block whoever writes to it. Nor must a slow reader of events block
+// the process that tells them.
 //
 // One lock guards both fields. ready holds at most one token: it is there whenever items may be waiting.
 type queue[T any] struct {

@@ -2,13 +2,14 @@ package protocol
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"sync"
 	"time"
+
+	"lockstep/compat/internal/jsonline"
 )
 
 // pollTimeout bounds how long a consumer's command waits behind a poll that finds nothing.
@@ -43,8 +44,8 @@ func serve(in io.Reader, out io.Writer, d Driver, grace time.Duration) error {
 	return err
 }
 
-// session is one driver's life: the goroutine of Serve reads commands and deals them out, and every handle has a
-// goroutine of its own that carries them out in order.
+// session is one driver's life. The goroutine of Serve reads commands and deals them out, and every
+// handle has a goroutine of its own that carries them out in order.
 type session struct {
 	driver Driver
 	out    *emitter
@@ -57,11 +58,13 @@ type session struct {
 
 func (s *session) read(in io.Reader) error {
 	r := bufio.NewReaderSize(in, 1<<16)
+	var lines reader
+	var line []byte
 	for {
-		line, err := r.ReadBytes('\n')
+		var err error
+		line, err = jsonline.Read(r, line)
 		if len(line) > 1 {
-			var c Command
-			if bad := json.Unmarshal(line, &c); bad != nil {
+			if c, bad := lines.command(line); bad != nil {
 				s.fail(c, true, fmt.Errorf("read a command: %w", bad))
 			} else if bad := s.dispatch(c); bad != nil {
 				s.fail(c, true, bad)

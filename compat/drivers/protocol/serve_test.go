@@ -165,8 +165,8 @@ func TestFlush(t *testing.T) {
 	c.end()
 }
 
-// TestStuckHandle checks that a producer whose library blocks holds up neither another handle nor the reading of
-// commands, and that what it was sent is failed at the end.
+// TestStuckHandle checks that a producer whose library blocks holds up neither another handle nor
+// the reading of commands. What it was sent is failed at the end.
 func TestStuckHandle(t *testing.T) {
 	f := newFake()
 	c := converse(t, f)

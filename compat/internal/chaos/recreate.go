@@ -27,8 +27,9 @@ const (
 	foundWithin = 10 * time.Second
 )
 
-// recreator deletes a topic and makes it again, under the same name, while faults run. Each life of the topic is a cell of its
-// own: a new client writes to it, and what was acknowledged must then lie in the topic with this life's id.
+// recreator deletes a topic and makes it again, under the same name, while faults run. Each life of
+// the topic is a cell of its own. A new client writes to it, and what was acknowledged must then
+// lie in the topic with this life's id.
 type recreator struct {
 	cluster *cluster.Cluster
 	topic   string
@@ -153,7 +154,8 @@ func (x *recreator) askNode(ctx context.Context, node int, do func(context.Conte
 	return nil
 }
 
-// newID finds a node that knows the topic under an id that it did not have before: others may be cut off, and tell the old one.
+// newID finds a node that knows the topic under an id that it did not have before. Others may be
+// cut off, and tell the old one.
 func (x *recreator) newID(ctx context.Context) (id [16]byte, err error) {
 	err = x.ask(ctx, func(ctx context.Context, conn *raw.Conn) error {
 		now, err := conn.Leader(ctx, x.topic, 0)

@@ -18,13 +18,20 @@ import (
 	"lockstep/compat/internal/report"
 	"lockstep/compat/internal/report/page"
 	"lockstep/compat/internal/scenario"
+	"lockstep/compat/internal/scenarios"
 )
 
 // recreated is the client that deletes a topic and makes it again. The others are client libraries, by their names in the suite.
 const recreated = "recreated-topic"
 
+// transacting is the client that writes and reads transactions.
+const transacting = "transactions"
+
+// transactionsEndWithin is how long that client may take once everything is healed. One transaction after a fault may take two minutes.
+const transactionsEndWithin = 5 * time.Minute
+
 // Clients are the names that a schedule's clients can have.
-var Clients = []string{"franz-go", "confluent-kafka-go", "java", recreated}
+var Clients = []string{"franz-go", "confluent-kafka-go", "java", recreated, transacting}
 
 // Settings are the nodes' settings, beside the suite's own. Small files make snapshots frequent, so that replicas also catch up from these.
 var Settings = map[string]string{"LOCKSTEP_SEGMENT_BYTES": "262144", "LOCKSTEP_SHARDS": fmt.Sprint(shards)}
@@ -89,7 +96,7 @@ func (r *Runner) Run(ctx context.Context, s Schedule, dir string) (Outcome, erro
 		return out, err
 	}
 	if out.Failed() {
-		_, err = page.Write(dir, nil)
+		_, err = page.Write(dir, nil, nil)
 		return out, err
 	}
 	return out, x.deleteTopics(ctx)
@@ -165,6 +172,10 @@ func (x *run) do(ctx context.Context, s Schedule) error {
 	workers = each(workers, func(w *worker) error { return w.begin(ctx) })
 	ready := time.Now()
 	workers = each(workers, func(w *worker) error { return w.goOn(ctx, ready, "of its start, before any fault") })
+	transactions, err := x.transact(ctx, s)
+	if err != nil {
+		return err
+	}
 	x.remark("every client is at work")
 	for _, w := range workers {
 		w.commit(ctx)
@@ -186,11 +197,39 @@ func (x *run) do(ctx context.Context, s Schedule) error {
 	x.remark("everything is healed")
 	workers = each(workers, func(w *worker) error { return w.goOn(ctx, now, "after everything was healed") })
 	x.remark("every client has gone on")
+	others.Go(func() { transactions(ctx) })
 	each(workers, func(w *worker) error { return w.finish(ctx) })
 	others.Wait()
 	x.remark("every client has ended")
 	whole.Fail(x.Cluster.Died())
 	return ctx.Err()
+}
+
+// transact starts the client that writes transactions, if the schedule has it. What it returns has that client go on, and end.
+func (x *run) transact(ctx context.Context, s Schedule) (finish func(context.Context), err error) {
+	able := slices.DeleteFunc(clients.All(), func(k clients.Kind) bool { return !k.Transactions || k.OnlyTransactions || k.Missing(x.Root) != nil })
+	if !slices.Contains(s.Clients, transacting) || len(able) == 0 {
+		return func(context.Context) {}, nil
+	}
+	c, err := x.cell(able[s.Seed%uint64(len(able))], transacting)
+	if err != nil {
+		return nil, err
+	}
+	stopWatching := x.suite.Watch(ctx, c)
+	t, err := scenarios.Transact(ctx, c)
+	if err != nil {
+		stopWatching()
+		c.Fail(err)
+		return func(context.Context) {}, nil
+	}
+	x.topics = append(x.topics, t.Topic())
+	return func(ctx context.Context) {
+		defer stopWatching()
+		ctx, cancel := context.WithTimeout(ctx, transactionsEndWithin)
+		defer cancel()
+		c.Fail(t.GoOn(ctx, "everything was healed"))
+		c.Fail(t.Finish(ctx))
+	}, nil
 }
 
 // each does the same for all workers at the same time. It returns those that have nothing to complain of.

@@ -33,8 +33,8 @@ type striker struct {
 	fail func(error)
 
 	start time.Time
-	// rebuilding is held for reading by faults that take a node away, and for writing from the moment a disk is emptied
-	// until its node has everything again.
+	// rebuilding is held for reading by faults that take a node away. It is held for writing from
+	// the moment a disk is emptied until its node has everything again.
 	rebuilding sync.RWMutex
 
 	mu    sync.Mutex // guards held

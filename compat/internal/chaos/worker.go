@@ -28,8 +28,9 @@ const (
 	commitEvery = time.Second
 )
 
-// worker is one client library at work: an idempotent producer, a reader that is steered to a follower by its rack, one at
-// a node's local-read listener, and a group of two, all on a topic of their own.
+// worker is one client library at work, on a topic of its own. It has an idempotent producer, a
+// reader that is steered to a follower by its rack, and one at a node's local-read listener. It
+// also has a group of two.
 type worker struct {
 	c       *scenario.Cell
 	topic   scenario.Topic

@@ -21,11 +21,13 @@ type Kind struct {
 	Local bool
 	// Plain: it carries lines of text only, and does not show headers or timestamps.
 	Plain bool
-	// Clings: told by a follower that it is no leader, it asks for metadata, and stays with that follower while the leader
-	// is the one it knew (librdkafka 2.0, which Debian's kcat has; 2.15 does not), until its lease of five minutes ends.
+	// Clings: told by a follower that it is no leader, it asks for metadata. While the leader is
+	// the one it knew, it stays with that follower until its lease of five minutes ends. librdkafka
+	// 2.0 does so, which Debian's kcat has; 2.15 does not.
 	Clings bool
-	// Returns: it asks the leader again after every answer of a follower (kafka-python 3.0 takes one that names no preferred replica for
-	// one that names none any more). A leader to whom it returns with nothing serves it itself for a while.
+	// Returns: it asks the leader again after every answer of a follower. kafka-python 3.0 takes
+	// one that names no preferred replica for one that names none any more. A leader to whom it
+	// returns with nothing serves it itself for a while.
 	Returns bool
 	// Acks: it tells the fate of every record while it runs. Tools do not.
 	Acks bool

@@ -99,7 +99,7 @@ func (c *toolClient) Send(name string, partition int32, first int64, rs []record
 		return err
 	}
 	if h.cmd == nil {
-		if err := c.start(h, c.tool.produce(*h.producer, partition), nil); err != nil {
+		if err := c.start(h, c.tool.produce(*h.producer, partition), nil, nil); err != nil {
 			return err
 		}
 	}
@@ -118,8 +118,8 @@ func partial(key, value []byte) *history.Record {
 	return &history.Record{Key: history.Of(key), Value: history.Of(value), Timestamp: -1, Partial: true}
 }
 
-// start runs the tool; each line of its output goes to onLine.
-func (c *toolClient) start(h *toolHandle, args []string, onLine func([]byte)) error {
+// start runs the tool; each line of its output goes to onLine. onPause is called whenever nothing more has come yet.
+func (c *toolClient) start(h *toolHandle, args []string, onLine func([]byte), onPause func()) error {
 	h.stderr = filepath.Join(c.o.LogDir, c.o.Name+"-"+h.name+".log")
 	log, err := os.Create(h.stderr)
 	if err != nil {
@@ -149,6 +149,9 @@ func (c *toolClient) start(h *toolHandle, args []string, onLine func([]byte)) er
 			line, err := lines.ReadBytes('\n')
 			if onLine != nil && len(line) > 0 && line[len(line)-1] == '\n' {
 				onLine(line[:len(line)-1])
+			}
+			if onPause != nil && lines.Buffered() == 0 {
+				onPause()
 			}
 			if err != nil {
 				break
@@ -205,25 +208,27 @@ func (c *toolClient) flush(ctx context.Context, h *toolHandle) error {
 func (c *toolClient) OpenConsumer(_ context.Context, name string, o ConsumerOptions) error {
 	h := &toolHandle{name: name, opened: opened{topic: o.Topic}}
 	noteConsumer(c.o.Cell, name, o)
-	plain, err := os.Create(filepath.Join(c.o.LogDir, c.o.Name+"-"+name+".out"))
+	file, err := os.Create(filepath.Join(c.o.LogDir, c.o.Name+"-"+name+".out"))
 	if err != nil {
 		return err
 	}
+	plain := bufio.NewWriterSize(file, 1<<16) // for whoever looks into a failure, so its errors do not matter
 	onLine := func(line []byte) {
-		_, _ = plain.Write(append(bytes.Clone(line), '\n')) // kept for the reader of a failure only
+		_, _ = plain.Write(line)
+		_ = plain.WriteByte('\n')
 		if r, ok := c.tool.parse(line, o); ok {
 			c.o.Cell.Append(history.Event{Kind: history.Read, Handle: name, Topic: o.Topic, Partition: r.partition, Offset: r.offset, Record: r.record})
 		} else {
 			c.o.Cell.Append(history.Event{Kind: history.Notice, Handle: name, Name: "error", Error: fmt.Sprintf("not a record: %.200q", line)})
 		}
 	}
-	if err := c.start(h, c.tool.consume(o), onLine); err != nil {
-		plain.Close()
+	if err := c.start(h, c.tool.consume(o), onLine, func() { _ = plain.Flush() }); err != nil {
+		file.Close()
 		return err
 	}
 	go func() {
 		<-h.ended
-		plain.Close()
+		file.Close()
 	}()
 	c.mu.Lock()
 	defer c.mu.Unlock()

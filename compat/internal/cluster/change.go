@@ -52,6 +52,37 @@ func (c *Cluster) reconfigure(ctx context.Context, env map[string]string, nodes 
 	}
 	ctx, cancel := context.WithTimeout(ctx, startWithin)
 	defer cancel()
+	return c.settle(ctx)
+}
+
+// recaller is a target that hands all leadership back to where it belongs when it is asked to.
+type recaller interface {
+	recall(ctx context.Context, c *Cluster) error
+}
+
+// settle is WaitSettled, but has leaders move at once. By themselves they do so some seconds later.
+func (c *Cluster) settle(ctx context.Context) error {
+	if err := c.WaitReady(ctx); err != nil {
+		return err
+	}
+	if t, asked := c.target.(recaller); asked && c.Features().Processes {
+		if err := t.recall(ctx, c); err != nil {
+			c.logger.Info("leaders stay for now", "err", err)
+		}
+	}
+	if c.Features().Replicas {
+		status, err := c.Status(ctx, c.Members()[0])
+		if err != nil {
+			return err
+		}
+		for _, sh := range status.Shards {
+			if sh.Leader > 0 && sh.Leader != sh.Replicas[0] {
+				if err := c.Transfer(ctx, sh.Shard, sh.Replicas[0]); err != nil {
+					c.logger.Info("the leader stays for now", "shard", sh.Shard, "err", err)
+				}
+			}
+		}
+	}
 	return c.WaitSettled(ctx)
 }
 
@@ -221,6 +252,8 @@ func (c *Cluster) ShardLeader(ctx context.Context, shard int) (int, error) {
 }
 
 func httpPost(ctx context.Context, url string) error {
+	ctx, cancel := context.WithTimeout(ctx, httpWithin)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, nil)
 	if err != nil {
 		return err

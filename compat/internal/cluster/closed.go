@@ -2,9 +2,10 @@ package cluster
 
 import "slices"
 
-// A process that has ended refuses connections. Toxiproxy before it does not: it accepts them, finds nobody to connect
-// them to, and closes them, which clients take for something else than a node that is gone: franz-go for a missing TLS. So
-// the proxies of a node that does not run are closed.
+// A process that has ended refuses connections. Toxiproxy before it does not. It accepts them,
+// finds nobody to connect them to, and closes them. Clients take that for something else than a
+// node that is gone: franz-go for a missing TLS. So the proxies of a node that does not run are
+// closed.
 
 // closeTo closes the open proxies of a node that has ended.
 func (c *Cluster) closeTo(node int) error {

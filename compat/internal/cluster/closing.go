@@ -3,8 +3,6 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"lockstep/compat/internal/raw"
@@ -15,7 +13,13 @@ import (
 type Closing struct {
 	c     *Cluster
 	by    *Security
-	doors map[int]direct
+	doors map[int]door
+}
+
+// door is where a node listens beside the addresses of its plan, and in the end only there.
+type door struct {
+	kafka, local string // for clients
+	peers, raft  string // for other nodes, of a target that does not take TLS where it takes none as well
 }
 
 // Stage is how far a node is on that way.
@@ -38,39 +42,40 @@ func (c *Cluster) Closing(ca *secure.CA, admin *secure.User) (*Closing, raw.Acce
 	if err != nil {
 		return nil, in, err
 	}
-	x := &Closing{c: c, by: secured.(Securable).security(), doors: map[int]direct{}}
-	ports, err := FreePorts(2 * len(c.Members()))
+	x := &Closing{c: c, by: secured.(Securable).security(), doors: map[int]door{}}
+	const each = 4
+	ports, err := FreePorts(each * len(c.Members()))
 	if err != nil {
 		return nil, in, err
 	}
 	for i, n := range c.Members() {
-		at := func(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
-		x.doors[n] = direct{kafka: at(ports[2*i]), local: at(ports[2*i+1])}
+		at := func(which int) string { return fmt.Sprintf("127.0.0.1:%d", ports[each*i+which]) }
+		x.doors[n] = door{kafka: at(0), local: at(1), peers: at(2), raft: at(3)}
 	}
 	return x, in, nil
 }
 
 // Go restarts a node at a stage, and waits until the cluster is settled.
 func (x *Closing) Go(ctx context.Context, node int, to Stage) error {
-	return x.c.ReconfigureNode(ctx, node, x.c.target.(Securable).closing(x.by, x.c.plan.nodes[node], x.doors[node], to))
+	return x.c.ReconfigureNode(ctx, node, x.c.target.(Securable).closing(x.by, x.c.plan.nodes[node], x.doors, to))
 }
 
 // Move has the suite, and clients that are opened from here on, use the listeners where clients log in, until Restore.
 func (x *Closing) Move() { x.c.move(x.doors) }
 
-func (c *Cluster) move(doors map[int]direct) {
+func (c *Cluster) move(doors map[int]door) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.doors = doors
 }
 
-func (c *Cluster) moved() map[int]direct {
+func (c *Cluster) moved() map[int]door {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.doors
 }
 
-func (l Lockstep) closing(s *Security, n NodePlan, door direct, stage Stage) map[string]string {
+func (l Lockstep) closing(s *Security, n NodePlan, doors map[int]door, stage Stage) map[string]string {
 	env := map[string]string{}
 	for _, setting := range s.lockstep(n) {
 		name, value, _ := strings.Cut(setting, "=")
@@ -83,6 +88,7 @@ func (l Lockstep) closing(s *Security, n NodePlan, door direct, stage Stage) map
 		return env
 	}
 	const named = "SASL_SSL://"
+	door := doors[n.ID]
 	lists := map[string][]string{
 		"LOCKSTEP_LISTENERS": {n.Kafka, named + door.kafka}, "LOCKSTEP_ADVERTISED_LISTENERS": {n.AdvertisedKafka, named + door.kafka},
 		"LOCKSTEP_LOCAL_LISTENERS": {n.Local, named + door.local}, "LOCKSTEP_ADVERTISED_LOCAL_LISTENERS": {n.AdvertisedLocal, named + door.local},
@@ -100,34 +106,6 @@ func (l Lockstep) closing(s *Security, n NodePlan, door direct, stage Stage) map
 	return env
 }
 
-// closing leaves the listeners between Kafka's nodes as they are: they would need others beside them as well.
-func (k Kafka) closing(s *Security, n NodePlan, door direct, stage Stage) map[string]string {
-	if stage == PeersMayTLS {
-		return nil
-	}
-	env := map[string]string{}
-	for _, line := range s.kafka(n) {
-		name, value, _ := strings.Cut(line, "=")
-		env[strings.Replace(name, ".client.", ".secure.", 1)] = value
-	}
-	controller := n.Raft
-	if byName(n) {
-		controller = named(n.ID, n.Raft)
-	}
-	open, told := "CLIENT://"+n.Kafka+",", "CLIENT://"+n.AdvertisedKafka+","
-	if stage == Closed {
-		open, told = "", ""
-	}
-	secure := "SECURE://" + door.kafka
-	maps.Copy(env, map[string]string{
-		"listeners":                      open + secure + peersListeners(n.Local, n.Raft),
-		"advertised.listeners":           told + secure + peersListeners(n.AdvertisedLocal, controller),
-		"listener.security.protocol.map": "CLIENT:PLAINTEXT,SECURE:SASL_SSL,REPLICATION:PLAINTEXT,CONTROLLER:PLAINTEXT",
-		"super.users":                    env["super.users"] + ";User:ANONYMOUS", // nodes, and clients while they may
-	})
-	return env
-}
-
 // FirstUser makes the admin, where nodes do not do so by themselves. Everybody may still do everything.
 func (x *Closing) FirstUser(ctx context.Context) error {
 	if _, byHand := x.c.target.(Kafka); !byHand {
@@ -136,14 +114,13 @@ func (x *Closing) FirstUser(ctx context.Context) error {
 	return x.c.AskController(ctx, func(conn *raw.Conn) error { return conn.SetUser(ctx, x.by.Admin.Name, x.by.Admin.Password) })
 }
 
-// OpenAddresses are where clients reached the nodes before.
+// OpenAddresses are where nodes took whoever came.
 func (x *Closing) OpenAddresses() []string {
 	var all []string
-	for _, n := range slices.Sorted(maps.Keys(x.doors)) {
-		all = append(all, x.c.plan.direct[n].kafka)
-		if x.c.Features().LocalListener {
-			all = append(all, x.c.plan.direct[n].local)
-		}
+	for _, n := range x.c.Members() {
+		all = append(all, x.c.target.(Securable).open(x.c.plan.nodes[n])...)
 	}
 	return all
 }
+
+func (Lockstep) open(n NodePlan) []string { return []string{n.Kafka, n.Local} }

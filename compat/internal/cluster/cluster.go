@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"lockstep/compat/internal/raw"
@@ -60,6 +59,8 @@ type runtime interface {
 	stop(ctx context.Context, node int) error
 	// wipe empties the data directory of a node that does not run.
 	wipe(ctx context.Context, n NodePlan) error
+	// files shows look every file in a folder of a node's data directory, and changes a bit of each byte that look names.
+	files(ctx context.Context, n NodePlan, folder string, look func(name string, data []byte) (flip []int)) error
 	pause(ctx context.Context, node int) error
 	resume(ctx context.Context, node int) error
 	// able is what of a target's features there is in this runtime, and what the runtime itself has.
@@ -92,7 +93,8 @@ type Cluster struct {
 	extra    map[int]map[string]string // settings beside the plan's, by node
 	programs map[int]Program           // of nodes that do not run the one under test
 	up       map[int]bool              // nodes that were started, and not ended since
-	doors    map[int]direct            // where nodes are asked in place of the plan's listeners, see Closing.Move
+	died     []error                   // what Died has yet to tell
+	doors    map[int]door              // where nodes are asked in place of the plan's listeners, see Closing.Move
 
 	gates  sync.Mutex     // held while proxies are opened and closed; guards closed
 	closed map[int][]Edge // proxies of nodes that do not run
@@ -152,7 +154,9 @@ func (c *Cluster) prepare(ctx context.Context) error {
 		return fmt.Errorf("configure %s: %w", c.target.Name(), err)
 	}
 	c.base = base
-	p, err := c.rt.prepare(ctx)
+	starting, cancel := context.WithTimeout(ctx, prepareWithin)
+	defer cancel()
+	p, err := c.rt.prepare(starting)
 	if err != nil {
 		return err
 	}
@@ -181,10 +185,8 @@ func (c *Cluster) prepare(ctx context.Context) error {
 
 func (c *Cluster) start(ctx context.Context) error {
 	if !c.plan.given {
-		for _, n := range c.Members() {
-			if err := c.StartNode(ctx, n); err != nil {
-				return err
-			}
+		if err := c.startAll(ctx); err != nil {
+			return err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, startWithin)
@@ -192,8 +194,25 @@ func (c *Cluster) start(ctx context.Context) error {
 	return c.WaitSettled(ctx)
 }
 
-// startWithin is how long a fresh cluster may take to be usable.
-const startWithin = 90 * time.Second
+func (c *Cluster) startAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	defer cancel()
+	for _, n := range c.Members() {
+		if err := c.StartNode(ctx, n); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const (
+	// prepareWithin is how long it may take until toxiproxy runs, which may have to be compiled first.
+	prepareWithin = 5 * time.Minute
+	// startWithin is how long nodes may take to start, and then to be usable.
+	startWithin = 90 * time.Second
+	// restoreWithin is how long Restore may take: nodes end, some are killed after stopWithin, and all start.
+	restoreWithin = 3 * time.Minute
+)
 
 // Close ends everything. It may be called from a signal handler while the cluster is in use, and more than once.
 func (c *Cluster) Close() error {
@@ -281,168 +300,3 @@ func (c *Cluster) PID(node int) int { return c.rt.pid(node) }
 
 // Rack is the rack that a node says it is in.
 func (c *Cluster) Rack(node int) string { return c.plan.nodes[node].Rack }
-
-// Running tells whether the node's program runs.
-func (c *Cluster) Running(node int) bool { return c.rt.running(node) }
-
-func (c *Cluster) setUp(node int, up bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.up[node] = up
-}
-
-// Died tells of nodes that have ended by themselves; nil: none has. Each is told once.
-func (c *Cluster) Died() error {
-	var errs []error
-	for _, n := range c.Members() {
-		c.mu.Lock()
-		up := c.up[n]
-		c.mu.Unlock()
-		if up && !c.Running(n) {
-			c.setUp(n, false)
-			errs = append(errs, fmt.Errorf("node %d ended by itself: its log says why", n))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// StartNode starts a node that does not run; WaitReady tells when it is of use.
-func (c *Cluster) StartNode(ctx context.Context, node int) error {
-	c.logger.Info("start node", "node", node)
-	if err := c.rt.startNode(ctx, c.nodePlan(node)); err != nil {
-		return fmt.Errorf("start node %d: %w", node, err)
-	}
-	c.setUp(node, true)
-	return c.openTo(node)
-}
-
-// Kill is kill -9.
-func (c *Cluster) Kill(ctx context.Context, node int) error {
-	c.setUp(node, false)
-	if err := c.act("kill", node, c.rt.kill(ctx, node)); err != nil {
-		return err
-	}
-	return c.closeTo(node)
-}
-
-// Stop is a graceful stop.
-func (c *Cluster) Stop(ctx context.Context, node int) error {
-	c.setUp(node, false)
-	if err := c.act("stop", node, c.rt.stop(ctx, node)); err != nil {
-		return err
-	}
-	return c.closeTo(node)
-}
-
-// stoppedWell judges the exit status of a node that was asked to end: 0, or that it was the signal
-// that ended it, which is what Java programs say.
-func stoppedWell(status int) error {
-	if status == 0 || status == 128+int(syscall.SIGTERM) {
-		return nil
-	}
-	return fmt.Errorf("it ended with exit status %d", status)
-}
-
-// Pause freezes a node: its connections stay, nothing answers.
-func (c *Cluster) Pause(ctx context.Context, node int) error {
-	return c.act("pause", node, c.rt.pause(ctx, node))
-}
-
-// Resume ends a Pause.
-func (c *Cluster) Resume(ctx context.Context, node int) error {
-	return c.act("resume", node, c.rt.resume(ctx, node))
-}
-
-func (c *Cluster) act(what string, node int, err error) error {
-	c.logger.Info(what+" node", "node", node)
-	if err != nil {
-		return fmt.Errorf("%s node %d: %w", what, node, err)
-	}
-	return nil
-}
-
-// readyEvery is how often WaitReady looks.
-const readyEvery = 100 * time.Millisecond
-
-// WaitReady waits until the target says that the cluster can be used, twice in a row. A node that has ended by
-// itself ends the wait at once.
-func (c *Cluster) WaitReady(ctx context.Context) error {
-	return c.await(ctx, "become ready", c.Healthy)
-}
-
-// WaitSettled waits until the cluster can be used and leaders will stay where they are.
-func (c *Cluster) WaitSettled(ctx context.Context) error {
-	return c.await(ctx, "settle", func(ctx context.Context) error {
-		if err := c.Healthy(ctx); err != nil {
-			return err
-		}
-		return c.target.Settled(ctx, c)
-	})
-}
-
-// await looks until look finds nothing to complain of, twice in a row.
-func (c *Cluster) await(ctx context.Context, what string, look func(context.Context) error) error {
-	tick := time.NewTicker(readyEvery)
-	defer tick.Stop()
-	good := 0
-	for {
-		err := look(ctx)
-		if err == nil {
-			good++
-			if good == 2 {
-				return nil
-			}
-		} else {
-			good = 0
-		}
-		for _, n := range c.Members() {
-			if !c.Running(n) {
-				return fmt.Errorf("node %d does not run (see its log)", n)
-			}
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("the cluster did not %s: %w (last: %v)", what, ctx.Err(), err)
-		}
-	}
-}
-
-// askWithin bounds one question to a node.
-const askWithin = 2 * time.Second
-
-// Healthy looks once: nil when the cluster can be used.
-func (c *Cluster) Healthy(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, askWithin)
-	defer cancel()
-	return c.target.Ready(ctx, c)
-}
-
-// Restore makes the cluster whole after a cell, whatever that left behind: proxies open, toxics gone, nodes running with
-// the plan's own settings and ready.
-func (c *Cluster) Restore(ctx context.Context) error {
-	c.move(nil)
-	if err := c.Proxies.Reset(); err != nil {
-		return err
-	}
-	if changed := c.reconfigured(); len(changed) > 0 {
-		c.logger.Info("take settings back", "nodes", changed)
-		if err := c.stopChanged(ctx, changed); err != nil {
-			return err
-		}
-	}
-	for _, n := range c.Members() {
-		if !c.Running(n) {
-			if err := c.StartNode(ctx, n); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := c.rt.resume(ctx, n); err != nil {
-			return fmt.Errorf("resume node %d: %w", n, err)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, startWithin)
-	defer cancel()
-	return c.WaitSettled(ctx)
-}

@@ -110,8 +110,8 @@ func TestUnproxied(t *testing.T) {
 	}
 }
 
-// Each node of Kafka finds each peer's broker and controller where the proxies of that pair listen, and behind them the peer
-// itself; all are told the same voters.
+// Each node of Kafka finds each peer's broker and controller where the proxies of that pair listen,
+// and behind them the peer itself. All are told the same voters.
 func TestKafkaPeersHaveLinksOfTheirOwn(t *testing.T) {
 	p := plan{nodes: map[int]NodePlan{}}
 	for _, n := range Nodes() {

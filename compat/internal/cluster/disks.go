@@ -10,8 +10,9 @@ import (
 	"syscall"
 )
 
-// RefoundSmall takes all data away and founds a new cluster whose nodes have disks of so many bytes, and these settings in addition
-// to the plan's. Restore gives them back the whole disk. The error wraps ErrCannot where no disks can be made.
+// RefoundSmall takes all data away, and founds a new cluster whose nodes have disks of so many
+// bytes. They have these settings in addition to the plan's. Restore gives them back the whole
+// disk. The error wraps ErrCannot where no disks can be made.
 func (c *Cluster) RefoundSmall(ctx context.Context, size int64, env map[string]string) error {
 	r, processes := c.rt.(*processes)
 	if !processes {

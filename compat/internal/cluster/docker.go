@@ -24,8 +24,9 @@ import (
 	"github.com/testcontainers/testcontainers-go/network"
 )
 
-// Every container, volume and network carries these labels: by the first, left-overs of earlier runs are found; the second is
-// the process id of the run, so that a run that is still going on is let be; the third is whose it is of this run's clusters.
+// Every container, volume and network carries these labels. By the first, left-overs of earlier
+// runs are found. The second is the process id of the run, so that a run that is still going on is
+// let be. The third is whose it is of this run's clusters.
 const (
 	labelSuite   = "lockstep.compat"
 	labelPID     = "lockstep.compat.pid"
@@ -82,9 +83,9 @@ func Engine(ctx context.Context) error {
 	return err
 }
 
-// configureTestcontainers says what testcontainers cannot find out for itself: there is no reaper image where there is
-// no registry (Close and the labels do its work), and published ports are on this machine even where it looks like a
-// container. What the user has set stands.
+// configureTestcontainers says what testcontainers cannot find out for itself. There is no reaper
+// image where there is no registry (Close and the labels do its work). Published ports are on this
+// machine even where it looks like a container. What the user has set stands.
 func configureTestcontainers() {
 	tclog.SetDefault(quiet{})
 	for name, value := range map[string]string{"TESTCONTAINERS_RYUK_DISABLED": "true", "TESTCONTAINERS_HOST_OVERRIDE": "127.0.0.1"} {
@@ -209,8 +210,9 @@ func (r *containers) machine(ctx context.Context, name, image string, ports []in
 		network.WithNetwork([]string{name}, r.net))
 }
 
-// broker makes and starts a node's container, in the network of the node's machine: that goes on when the broker has ended,
-// and refuses connections then. The address of a container that has ended belongs to nobody, and whoever connects to it waits.
+// broker makes and starts a node's container, in the network of the node's machine. That network
+// goes on when the broker has ended, and refuses connections then. The address of a container that
+// has ended belongs to nobody, and whoever connects to it waits.
 func (r *containers) broker(ctx context.Context, n NodePlan, env, args []string) error {
 	vars := map[string]string{}
 	for _, e := range env {

@@ -56,7 +56,7 @@ func (r *containers) removeLabelled(ctx context.Context, ours func(labels map[st
 	return errors.Join(errs...)
 }
 
-// closeWithin bounds the removal of all containers.
+// closeWithin bounds the removal of all containers, and the end of their logs.
 const closeWithin = 60 * time.Second
 
 func (*containers) able(f Features) Features { return f.ours() }
@@ -68,6 +68,12 @@ func (r *containers) close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 	defer cancel()
 	err := r.removeLabelled(ctx, func(labels map[string]string) bool { return labels[labelCluster] == r.name })
-	r.tails.Wait()
+	copied := make(chan struct{})
+	go func() { r.tails.Wait(); close(copied) }()
+	select {
+	case <-copied:
+	case <-ctx.Done():
+		err = errors.Join(err, fmt.Errorf("the engine has not ended the containers' logs within %v", closeWithin))
+	}
 	return errors.Join(err, r.docker.Close())
 }

@@ -124,8 +124,8 @@ func (r *externals) findHTTP(ctx context.Context, p plan) error {
 	return everyNode("HTTP", found, p, func(d *direct, addr string) { d.http = addr })
 }
 
-// findLocal finds out which node is at which local-read listener: each names itself as the leader of everything, and all
-// name each other's by the local-read addresses.
+// findLocal finds out which node is at which local-read listener. Each names itself as the leader
+// of everything, and all name each other's by the local-read addresses.
 func (r *externals) findLocal(ctx context.Context, p plan) error {
 	if len(r.o.Local) == 0 {
 		return nil
@@ -156,8 +156,8 @@ func everyNode(what string, found map[int]string, p plan, set func(*direct, stri
 	return nil
 }
 
-// findProxies makes sure that toxiproxy has the edges' proxies, and finds out whether the suite can dial the peers' ones,
-// without which no fault of theirs could be shown.
+// findProxies makes sure that toxiproxy has the edges' proxies. It also finds out whether the suite
+// can dial the peers' ones, without which no fault of theirs could be shown.
 func (r *externals) findProxies(ctx context.Context, p *plan) error {
 	if r.o.Toxiproxy == "" {
 		return nil
@@ -190,9 +190,10 @@ func (r *externals) findProxies(ctx context.Context, p *plan) error {
 	return nil
 }
 
-// bypass has the suite reach every node past the clients' proxies, if it can: what crosses these is then the clients' alone,
-// and toxiproxy's counts prove who served them. It takes a toxiproxy that counts (-proxy-metrics), addresses for clients that
-// lead through it, and upstreams that can be dialled from here.
+// bypass has the suite reach every node past the clients' proxies, if it can. What crosses these is
+// then the clients' alone, and toxiproxy's counts prove who served them. It takes a toxiproxy that
+// counts (-proxy-metrics), addresses for clients that lead through it, and upstreams that can be
+// dialled from here.
 func (r *externals) bypass(ctx context.Context, p *plan, upstreams map[Edge]string, proxies *Proxies) bool {
 	ctx, cancel := context.WithTimeout(ctx, bypassWithin)
 	defer cancel()
@@ -252,12 +253,15 @@ func (*externals) startNode(context.Context, NodePlan) error { return errNotOurs
 func (*externals) prepareNode(NodePlan) error                { return nil }
 func (*externals) pid(int) int                               { return 0 }
 func (*externals) wipe(context.Context, NodePlan) error      { return errNotOurs }
-func (*externals) kill(context.Context, int) error           { return errNotOurs }
-func (*externals) stop(context.Context, int) error           { return errNotOurs }
-func (*externals) pause(context.Context, int) error          { return errNotOurs }
-func (*externals) resume(context.Context, int) error         { return nil } // it was never paused
-func (*externals) running(int) bool                          { return true }
-func (*externals) close() error                              { return nil }
+func (*externals) files(context.Context, NodePlan, string, func(string, []byte) []int) error {
+	return errNotOurs
+}
+func (*externals) kill(context.Context, int) error   { return errNotOurs }
+func (*externals) stop(context.Context, int) error   { return errNotOurs }
+func (*externals) pause(context.Context, int) error  { return errNotOurs }
+func (*externals) resume(context.Context, int) error { return nil } // it was never paused
+func (*externals) running(int) bool                  { return true }
+func (*externals) close() error                      { return nil }
 
 func addrOf(b kmsg.MetadataResponseBroker) string {
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))

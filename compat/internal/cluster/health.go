@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"lockstep/compat/internal/raw"
 
@@ -83,7 +84,12 @@ func (c *Cluster) get(ctx context.Context, node int, path string) ([]byte, error
 	return httpGet(ctx, "http://"+c.plan.direct[node].http+path)
 }
 
+// httpWithin bounds one question over HTTP, also where the caller's context has no end.
+const httpWithin = 30 * time.Second
+
 func httpGet(ctx context.Context, url string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, httpWithin)
+	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
@@ -187,6 +193,16 @@ func (c *Cluster) NodeCounts(ctx context.Context) map[int]Counts {
 		}
 	}
 	return out
+}
+
+// Mended returns how many damaged files of its logs a node has written again since it started, and how many it has found and could not.
+func (c *Cluster) Mended(ctx context.Context, node int) (mended, left int64, err error) {
+	body, err := c.get(ctx, node, "/metrics")
+	if err != nil {
+		return 0, 0, fmt.Errorf("ask node %d for its metrics: %w", node, err)
+	}
+	m := parseMetrics(string(body))
+	return int64(m.sum("lockstep_damaged_segments_mended_total", "", "")), int64(m.sum("lockstep_damaged_segments", "", "")), nil
 }
 
 // Since sums up what was served between two looks. A counter that went back belongs to a node that was restarted, and

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"os"
@@ -64,6 +65,11 @@ func (Kafka) Image() string { return "" }
 // Env implements Target.
 func (Kafka) Env(NodePlan) []string { return nil }
 
+// classes are what a broker loads when it starts, in the JVM's own form. Java goes without them if they do not fit.
+func (k Kafka) classes() string {
+	return filepath.Join(k.Root, "java", "kafka-server", "target", "classes.jsa")
+}
+
 func (k Kafka) java(args ...string) []string {
 	options := []string{"-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"}
 	switch {
@@ -71,6 +77,10 @@ func (k Kafka) java(args ...string) []string {
 		options = k.JVM
 	case k.Stock:
 		options = StockJVM()
+	default:
+		if _, err := os.Stat(k.classes()); err == nil {
+			options = append(options, "-XX:SharedArchiveFile="+k.classes())
+		}
 	}
 	return append(append(options, "-cp", filepath.Join(k.lib(), "*")), args...)
 }
@@ -114,7 +124,9 @@ func (k Kafka) Prepare(n NodePlan) error {
 	if k.asks != nil && k.asks.Admin != nil {
 		args = append(args, "--add-scram", fmt.Sprintf("SCRAM-SHA-512=[name=%s,password=%s]", k.asks.Admin.Name, k.asks.Admin.Password))
 	}
-	format := exec.Command(java, args...)
+	ctx, cancel := context.WithTimeout(context.Background(), startWithin)
+	defer cancel()
+	format := exec.CommandContext(ctx, java, args...)
 	if out, err := format.CombinedOutput(); err != nil {
 		return fmt.Errorf("format Kafka's log directory: %w\n%s", err, out)
 	}
@@ -148,6 +160,8 @@ func (k Kafka) config(n NodePlan) string {
 	if !k.Stock {
 		lines = append(lines, "offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 			"group.initial.rebalance.delay.ms=0",
+			// How often it looks for transactions whose time is over; the default is 10 s.
+			"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
 			"num.network.threads=2", "num.io.threads=4", "log.cleaner.enable=false",
 			// Leaders go back to the preferred replica within seconds, as scenarios wait for it; the default is 5 minutes.
 			"leader.imbalance.check.interval.seconds=5",

@@ -26,6 +26,13 @@ func (Kafka) Transfer(ctx context.Context, c *Cluster, topic string, partition i
 	return nil
 }
 
+var _ recaller = Kafka{}
+
+// recall implements recaller.
+func (Kafka) recall(ctx context.Context, c *Cluster) error {
+	return c.AskController(ctx, func(conn *raw.Conn) error { return conn.ElectAllPreferred(ctx) })
+}
+
 // Beyond implements Target: the log is larger than what lies below the high watermark.
 func (Kafka) Beyond(ctx context.Context, c *Cluster, node int, topic string, partition int32) (bool, string, error) {
 	conn, err := raw.Dial(ctx, c.Direct(node))
@@ -51,13 +58,17 @@ func (Kafka) Beyond(ctx context.Context, c *Cluster, node int, topic string, par
 	return size > below.Bytes, fmt.Sprintf("node %d: %d bytes, of which %d lie below the high watermark %d", node, size, below.Bytes, a.HighWatermark), nil
 }
 
-// renewed implements renewer: Kafka reads the file again when its listener's settings are set, whatever they were.
+// renewed implements renewer: Kafka reads the file again when its listener's settings are set, whatever they were. Each broker takes
+// only its own.
 func (k Kafka) renewed(ctx context.Context, c *Cluster, node int) error {
-	return c.AskController(ctx, func(conn *raw.Conn) error {
-		return conn.SetNode(ctx, node, map[string]string{
-			"listener.name.client.ssl.keystore.type":     "PEM",
-			"listener.name.client.ssl.keystore.location": k.asks.CA.Of(nodeName(node)),
-		})
+	conn, err := raw.Dial(ctx, c.Direct(node))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return conn.SetNode(ctx, node, map[string]string{
+		"listener.name.client.ssl.keystore.type":     "PEM",
+		"listener.name.client.ssl.keystore.location": k.asks.CA.Of(nodeName(node)),
 	})
 }
 

@@ -8,12 +8,14 @@ import (
 	"slices"
 )
 
-// Every node of Kafka tells all its peers the same addresses, at which its broker is to be asked for records and its controller
-// for the quorum's business, so that a proxy before it would cut it off from all of them or none. (Whom controllers are told
-// to find where when they start counts for the first contact only: from then on they go where a peer says it is.) They
-// are told a name, though, and each JVM is given a hosts file of its own: the name of node j leads node i to 127.0.i.j,
-// where the proxies of that pair listen, on the ports on which j itself listens on 127.0.0.1.
-// (All of 127.0.0.0/8 is the loopback interface on Linux; elsewhere the suite says that it cannot listen there.)
+// Every node of Kafka tells all its peers the same addresses. At these its broker is asked for
+// records, and its controller for the quorum's business. So a proxy before it would cut it off from
+// all of them or none. (Whom controllers are told to find where when they start counts for the
+// first contact only. From then on they go where a peer says it is.) But they are told a name, and
+// each JVM is given a hosts file of its own. The name of node j leads node i to 127.0.i.j, where
+// the proxies of that pair listen. They have the ports on which j itself listens on 127.0.0.1. (All
+// of 127.0.0.0/8 is the loopback interface on Linux; elsewhere the suite says that it cannot listen
+// there.)
 
 // peerWirer is a target whose peers need more proxies than every target has, or reach them at other addresses.
 type peerWirer interface{ wirePeers(*plan) }
@@ -47,8 +49,9 @@ func hosts(node int) []byte {
 	return text
 }
 
-// wirePeers adds the proxies over which brokers fetch from each other to those that every target has, moves those of the
-// controllers to where the nodes' names lead, and has nodes tell each other their names.
+// wirePeers adds the proxies over which brokers fetch from each other to those that every target
+// has. It moves those of the controllers to where the nodes' names lead, and has nodes tell each
+// other their names.
 func (Kafka) wirePeers(p *plan) {
 	p.proxies = slices.DeleteFunc(p.proxies, func(x proxyPlan) bool { return x.edge.Peer() })
 	for _, to := range Nodes() {

@@ -38,7 +38,7 @@ func (Lockstep) Name() string { return "lockstep" }
 
 // Features implements Target.
 func (l Lockstep) Features() Features {
-	return l.asks.able(Features{LocalListener: true, Counters: true, Linearizable: true, Replicas: true, Transfer: true, HandsBack: true, Reconfigure: true, Wipe: true, PeerLinks: true, StopsAlone: true, Relays: true, FullDisk: true, Visible: true})
+	return l.asks.able(Features{LocalListener: true, Counters: true, Linearizable: true, Replicas: true, Transfer: true, HandsBack: true, Reconfigure: true, Wipe: true, PeerLinks: true, StopsAlone: true, Relays: true, FullDisk: true, Mends: true, Visible: true})
 }
 
 // Binary implements Target.
@@ -154,8 +154,8 @@ func (Lockstep) PeerGreeting(_, to int) raw.Greeting {
 	return raw.Greeting{Ask: b, Answer: size}
 }
 
-// Ready implements Target: every node says that it is ready, every shard has one leader that all agree on, and
-// both followers were heard of a moment ago and hold what was committed.
+// Ready implements Target. Every node says that it is ready, and every shard has one leader that
+// all agree on. Both followers were heard of a moment ago and hold what was committed.
 func (Lockstep) Ready(ctx context.Context, c *Cluster) error {
 	if !c.Features().Replicas {
 		return allKnown(ctx, c)

@@ -22,8 +22,8 @@ type NodePlan struct {
 	Program Program
 }
 
-// proxyPlan is one edge: where toxiproxy listens (as it sees it), what it forwards to, and what is to be dialled to
-// get there (as whoever dials sees it, and as the suite does).
+// proxyPlan is one edge. It says where toxiproxy listens, as it sees it, and what it forwards to.
+// It also has what is dialled to get there, as whoever dials sees it, and as the suite does.
 type proxyPlan struct {
 	edge             Edge
 	listen, upstream string
@@ -57,8 +57,8 @@ type plan struct {
 	direct  map[int]direct
 }
 
-// wire makes a plan out of a runtime's choice of addresses:
-// node's own addresses, where a proxy listens and how it is dialled, and how its upstream is named from toxiproxy.
+// wire makes a plan out of a runtime's choice of addresses. Those are the node's own, where a proxy
+// listens and how it is dialled, and how its upstream is named from toxiproxy.
 type wiring struct {
 	api string
 	// own are a node's listening addresses (Kafka, Local, Raft, HTTP and DataDir of the NodePlan).

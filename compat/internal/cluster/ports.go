@@ -8,15 +8,17 @@ import (
 	"sync"
 )
 
-// Ports are taken from below the range from which systems pick a connection's own port (32768 and up on Linux),
-// else a node that restarts may find its port taken by somebody's outgoing connection.
+// Ports are taken from below the range from which systems pick a connection's own port (32768 and
+// up on Linux). Else a node that restarts may find its port taken by somebody's outgoing
+// connection.
 const (
 	lowestPort  = 12000
 	highestPort = 31000
 )
 
-// lastPort is the port that was looked at last in this process. Ports are not held while nobody listens on them, so each is
-// given out once, to one cluster; starting at a random place makes two runs on one machine unlikely to meet.
+// lastPort is the port that was looked at last in this process. Ports are not held while nobody
+// listens on them, so each is given out once, to one cluster. Starting at a random place makes two
+// runs on one machine unlikely to meet.
 var lastPort = struct {
 	sync.Mutex
 	at int

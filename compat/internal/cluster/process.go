@@ -270,6 +270,9 @@ func (r *processes) able(f Features) Features {
 	return f
 }
 
+// killedWithin is how long processes may take to end that were killed: one that waits for a disk ends when that answers.
+const killedWithin = 20 * time.Second
+
 func (r *processes) close() error {
 	r.mu.Lock()
 	r.closed = true
@@ -281,13 +284,18 @@ func (r *processes) close() error {
 	for _, p := range all {
 		_ = p.cmd.Process.Kill() // an error means that it has ended
 	}
+	var errs []error
+	late := time.After(killedWithin)
 	for _, p := range all {
-		<-p.ended
+		select {
+		case <-p.ended:
+		case <-late:
+			return fmt.Errorf("process %d (%s) does not end though it was killed; its data stays in %s", p.cmd.Process.Pid, p.cmd.Path, r.dataDir)
+		}
 	}
 	if r.dataDir == "" {
 		return nil
 	}
-	var errs []error
 	for _, n := range Nodes() {
 		errs = append(errs, r.unmount(n))
 	}

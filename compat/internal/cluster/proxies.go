@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	toxiproxy "github.com/Shopify/toxiproxy/v2/client"
 )
@@ -13,6 +15,7 @@ import (
 type Proxies struct {
 	api    string
 	client *toxiproxy.Client
+	silent atomic.Bool // the last answer did not come in time
 }
 
 // Traffic is what crossed an edge, in bytes, as toxiproxy counts it: Up from whoever dials, Down towards them.
@@ -26,17 +29,57 @@ func newProxies(api string) *Proxies {
 // errNoProxies is what there is to say without a toxiproxy.
 var errNoProxies = fmt.Errorf("there is no toxiproxy before this cluster: %w", ErrCannot)
 
+// How long toxiproxy may take for one answer. It needs milliseconds, and some seconds to take a toxic away from a connection
+// that nobody reads from. Once it has been silent it is given less, so that a run with a toxiproxy that hangs ends soon.
+const (
+	answersWithin = 20 * time.Second
+	wakesWithin   = 2 * time.Second
+)
+
+// ask bounds a question to toxiproxy, whose client takes no context.
+func ask[T any](p *Proxies, question func() (T, error)) (T, error) {
+	if p == nil {
+		var none T
+		return none, errNoProxies
+	}
+	type answer struct {
+		is  T
+		err error
+	}
+	answers := make(chan answer, 1)
+	go func() { // the client gives up by itself after half a minute
+		is, err := question()
+		answers <- answer{is, err}
+	}()
+	within := answersWithin
+	if p.silent.Load() {
+		within = wakesWithin
+	}
+	select {
+	case a := <-answers:
+		p.silent.Store(false)
+		return a.is, a.err
+	case <-time.After(within):
+		p.silent.Store(true)
+		var none T
+		return none, fmt.Errorf("toxiproxy at %s hangs: it has not answered for %v (its log is toxiproxy.log)", p.api, within)
+	}
+}
+
+// tell is ask where nothing but an error is answered.
+func (p *Proxies) tell(order func() error) error {
+	_, err := ask(p, func() (struct{}, error) { return struct{}{}, order() })
+	return err
+}
+
 // proxy finds an edge's proxy.
 func (p *Proxies) proxy(e Edge) (*toxiproxy.Proxy, error) {
-	if p == nil {
-		return nil, errNoProxies
-	}
-	return p.client.Proxy(string(e))
+	return ask(p, func() (*toxiproxy.Proxy, error) { return p.client.Proxy(string(e)) })
 }
 
 // Ends is where each proxy listens and what it forwards to, as toxiproxy sees it.
 func (p *Proxies) Ends() (listens, upstreams map[Edge]string, err error) {
-	all, err := p.client.Proxies()
+	all, err := ask(p, p.client.Proxies)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -52,7 +95,7 @@ func (p *Proxies) populate(plans []proxyPlan) error {
 	for _, x := range plans {
 		config = append(config, toxiproxy.Proxy{Name: string(x.edge), Listen: x.listen, Upstream: x.upstream, Enabled: true})
 	}
-	if _, err := p.client.Populate(config); err != nil {
+	if _, err := ask(p, func() ([]*toxiproxy.Proxy, error) { return p.client.Populate(config) }); err != nil {
 		return fmt.Errorf("set up toxiproxy's proxies: %w", err)
 	}
 	return nil
@@ -64,7 +107,7 @@ func (p *Proxies) set(e Edge, enabled bool) (changed bool, err error) {
 	proxy, err := p.proxy(e)
 	if err == nil && proxy.Enabled != enabled {
 		proxy.Enabled, changed = enabled, true
-		err = proxy.Save()
+		err = p.tell(proxy.Save)
 	}
 	if err != nil {
 		return false, fmt.Errorf("proxy %s, enabled=%v: %w", e, enabled, err)
@@ -76,7 +119,7 @@ func (p *Proxies) set(e Edge, enabled bool) (changed bool, err error) {
 func (p *Proxies) AddToxic(e Edge, name, kind, stream string, attrs map[string]any) error {
 	proxy, err := p.proxy(e)
 	if err == nil {
-		_, err = proxy.AddToxic(name, kind, stream, 1, attrs)
+		_, err = ask(p, func() (*toxiproxy.Toxic, error) { return proxy.AddToxic(name, kind, stream, 1, attrs) })
 	}
 	if api := new(toxiproxy.ApiError); errors.As(err, &api) && api.Message == "invalid toxic type" {
 		err = fmt.Errorf("%w: this toxiproxy is not the suite's own, compat/toxiproxy: %w", err, ErrCannot)
@@ -95,7 +138,7 @@ func (p *Proxies) Hold(e Edge) error {
 	}
 	proxy, err := p.proxy(e)
 	if err == nil {
-		_, err = proxy.UpdateToxic(held, 1, toxiproxy.Attributes{"new": true})
+		_, err = ask(p, func() (*toxiproxy.Toxic, error) { return proxy.UpdateToxic(held, 1, toxiproxy.Attributes{"new": true}) })
 	}
 	if err != nil {
 		return fmt.Errorf("let new connections over %s pass: %w", e, err)
@@ -113,7 +156,7 @@ const held = "hold"
 func (p *Proxies) RemoveToxic(e Edge, name string) error {
 	proxy, err := p.proxy(e)
 	if err == nil {
-		err = proxy.RemoveToxic(name)
+		err = p.tell(func() error { return proxy.RemoveToxic(name) })
 	}
 	if err != nil {
 		return fmt.Errorf("remove toxic %s of %s: %w", name, e, err)
@@ -126,7 +169,7 @@ func (p *Proxies) Reset() error {
 	if p == nil {
 		return nil
 	}
-	if err := p.client.ResetState(); err != nil {
+	if err := p.tell(p.client.ResetState); err != nil {
 		return fmt.Errorf("reset toxiproxy: %w", err)
 	}
 	return nil
@@ -134,6 +177,8 @@ func (p *Proxies) Reset() error {
 
 // Traffic of every edge since toxiproxy started, of connections that have ended.
 func (p *Proxies) Traffic(ctx context.Context) (map[Edge]Traffic, error) {
+	ctx, cancel := context.WithTimeout(ctx, answersWithin)
+	defer cancel()
 	body, err := httpGet(ctx, "http://"+p.api+"/metrics")
 	if err != nil {
 		return nil, fmt.Errorf("toxiproxy's counters: %w", err)

@@ -23,8 +23,10 @@ type Securable interface {
 	Target
 	secured(*Security) Target
 	security() *Security
-	// closing are settings for a node at a stage of Closing, which clients reach at door as well, or only there.
-	closing(s *Security, n NodePlan, door direct, stage Stage) map[string]string
+	// closing are settings for a node at a stage of Closing, which is reached at its door as well, or only there.
+	closing(s *Security, n NodePlan, doors map[int]door, stage Stage) map[string]string
+	// open are a node's addresses that go when it is Closed.
+	open(n NodePlan) []string
 }
 
 // Secure returns the target with nodes that ask for a certificate, or for a login if there is an admin. The suite itself connects as

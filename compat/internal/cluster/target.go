@@ -55,6 +55,7 @@ type Features struct {
 	Certificates  bool // nodes speak TLS, and can be given other certificates
 	Logins        bool // clients log in, and have the rights that ACLs give them
 	FullDisk      bool // a node lives when its disk is full
+	Mends         bool // a node gets records that its disk has damaged from others
 	Relays        bool // nodes reach each other through the third when the link between them is cut
 	Visible       bool // what a transaction commits is there to be read when its end is answered, and soon on followers
 	// Of the runtime.

@@ -12,13 +12,14 @@ import (
 	"lockstep/compat/internal/records"
 )
 
-// widest is the widest limit, in kB/s, that can be told from none: more than a few times as much, and a busy machine's
-// own pace is a limit as well.
+// widest is the widest limit, in kB/s, that can be told from none. At more than a few times as
+// much, a busy machine's own pace is a limit as well.
 const widest = 2000
 
-// Bandwidth limits each connection over edges to kbps kB/s (1000 bytes) in each direction. What it does is measured: over a
-// client's edge, what comes back to many small questions asked at once; over a peers' edge, how soon what was written to a
-// leader is on the follower at its far end.
+// Bandwidth limits each connection over edges to kbps kB/s (1000 bytes) in each direction. What it
+// does is measured. Over a client's edge it is what comes back to many small questions asked at
+// once. Over a peers' edge it is how soon what was written to a leader is on the follower at its
+// far end.
 func Bandwidth(c *cluster.Cluster, kbps int, edges ...cluster.Edge) Fault {
 	return narrow(c, "bandwidth", kbps, 1, edges)
 }
@@ -65,8 +66,8 @@ const (
 	measureWithin = 8 * time.Second
 )
 
-// measure finds the bytes per second that an edge carries, from as many bytes as the limit lets pass in measureFor: over so many
-// connections at once where it is a client's.
+// measure finds the bytes per second that an edge carries, from as many bytes as the limit lets
+// pass in measureFor. Where the edge is a client's, it takes so many connections at once.
 func measure(ctx context.Context, c *cluster.Cluster, e cluster.Edge, limit, conns int) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, measureWithin)
 	defer cancel()

@@ -22,8 +22,9 @@ const (
 // ten times in this time.
 const silentAfter = time.Second
 
-// heardOver is what node from says of node to: a leader counts the time since each follower answered it, and it asks over the
-// edge from-to. A node that leads nothing asks nobody, and nothing is said.
+// heardOver is what node from says of node to. A leader counts the time since each follower
+// answered it, and it asks over the edge from-to. A node that leads nothing asks nobody, and
+// nothing is said.
 func heardOver(ctx context.Context, c *cluster.Cluster, from, to int) (hearsay, string) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -48,8 +49,8 @@ func heardOver(ctx context.Context, c *cluster.Cluster, from, to int) (hearsay, 
 	return judge(ages), fmt.Sprintf("node %d heard node %d %v ms ago", from, to, ages)
 }
 
-// aloneProbe finds that a node is alone when it has heard nobody for a while in any of its shards: no leader as a follower, no
-// majority as a leader.
+// aloneProbe finds that a node is alone when it has heard nobody for a while in any of its shards.
+// As a follower it has heard no leader, and as a leader no majority.
 func aloneProbe(c *cluster.Cluster, node int) probe {
 	return func(ctx context.Context) (feel, string) {
 		if !c.Features().Replicas {

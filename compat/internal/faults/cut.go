@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// answerWithin is how long a probe waits for an answer over a link before it takes it for dead; answers on a healthy
-	// one take a millisecond or so.
+	// answerWithin is how long a probe waits for an answer over a link before it takes it for dead.
+	// Answers on a healthy one take a millisecond or so.
 	answerWithin = time.Second
 	// linkFeltWithin bounds how long a fault of a link may take to be felt or to be gone.
 	linkFeltWithin = 20 * time.Second
 )
 
-// overLinks is a fault of edges, and of those over which the same nodes talk beside them: what is done to each of them and
-// taken back, and how that is felt. It is named by what it is and the edges that were asked for.
+// overLinks is a fault of edges, and of those over which the same nodes talk beside them. It has
+// what is done to each of them and taken back, and how that is felt. It is named by what it is and
+// the edges that were asked for.
 func overLinks(c *cluster.Cluster, what string, edges []cluster.Edge, inject, heal func(cluster.Edge) error, felt func([]cluster.Edge) probe) Fault {
 	links := c.Links(edges...)
 	return Fault{
@@ -67,8 +68,8 @@ func cutFelt(c *cluster.Cluster, like func(error) bool) func([]cluster.Edge) pro
 	return func(edges []cluster.Edge) probe { return cutProbe(c, edges, like) }
 }
 
-// OneWay is a black hole for what node from asks of node to, while to still asks from: over a peers' edge go one's
-// questions and the other's answers to them.
+// OneWay is a black hole for what node from asks of node to, while to still asks from. Over a
+// peers' edge go one's questions and the other's answers to them.
 func OneWay(c *cluster.Cluster, from, to int) Fault {
 	f := BlackHole(c, cluster.RaftEdge(from, to))
 	f.Name = fmt.Sprintf("one way: node %d does not reach node %d", from, to)
@@ -89,10 +90,11 @@ func IsolatedRefused(c *cluster.Cluster, node int) Fault {
 	return f
 }
 
-// Unacknowledged leaves a leader without any answer, while one follower still gets what it sends: the answers on the edge
-// between the two are dropped, and all other links between nodes are black holes. For a moment, until it sees that it has
-// lost its majority, the leader takes records that reach the follower's log and cannot be committed. Where all replicas in
-// sync have to acknowledge, it takes no more than that the third says nothing, for as long as that one counts.
+// Unacknowledged leaves a leader without any answer, while one follower still gets what it sends.
+// The answers on the edge between the two are dropped, and all other links between nodes are black
+// holes. For a moment, until it sees that it has lost its majority, the leader takes records that
+// reach the follower's log and cannot be committed. Where all replicas in sync have to acknowledge,
+// it takes no more than that the third says nothing, for as long as that one counts.
 func Unacknowledged(c *cluster.Cluster, leader, follower int) Fault {
 	if c.Features().AllInSync {
 		for _, third := range cluster.Others(leader) {

@@ -76,8 +76,8 @@ func (f Fault) End(ctx context.Context, tell func(history.Event)) error {
 	return nil
 }
 
-// Then returns the fault with something to be done as soon as it is injected, before anybody looks whether it bites: for
-// what has to happen in the moment before nodes have noticed it.
+// Then returns the fault with something to be done as soon as it is injected, before anybody looks
+// whether it bites. That is for what has to happen in the moment before nodes have noticed it.
 func (f Fault) Then(do func()) Fault {
 	inject := f.inject
 	f.inject = func(ctx context.Context) error {

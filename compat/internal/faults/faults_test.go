@@ -18,8 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 )
 
-// The cluster of these tests has three unrelated nodes for brokers, of one fake for each listener: this very test binary, started again
-// with fakeVar set. What is real is toxiproxy, the processes and the wiring.
+// The cluster of these tests has three unrelated nodes for brokers, of one fake for each listener.
+// A fake is this very test binary, started again with fakeVar set. What is real is toxiproxy, the
+// processes and the wiring.
 const fakeVar = "LOCKSTEP_FAKE_NODE_PORTS"
 
 // fakeImage names an image of this test binary, made with CGO_ENABLED=0 go test -c, to run the same in containers.
@@ -135,7 +136,8 @@ func TestFaultsBiteAndGo(t *testing.T) {
 		t.Error("a fault that does not bite was injected without an error")
 	}
 
-	// A fault of a link outlasts the end and the start of the node that it leads to, and may also end while that node is down.
+	// A fault of a link outlasts the end and the start of the node that it leads to. It may also
+	// end while that node is down.
 	open := func() bool {
 		conn, err := raw.Dial(ctx, c.Dial(edge))
 		if err == nil {

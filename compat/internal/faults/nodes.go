@@ -71,8 +71,8 @@ func Replaced(c *cluster.Cluster, node int, by string, p cluster.Program) Fault 
 	})
 }
 
-// Wiped is kill -9 of a node and the loss of all its data; healing starts it with nothing, and it is gone when the node
-// has everything from its peers again and the whole cluster is well.
+// Wiped is kill -9 of a node and the loss of all its data. Healing starts it with nothing. The
+// fault is gone when the node has everything from its peers again and the whole cluster is well.
 func Wiped(c *cluster.Cluster, node int) Fault {
 	f := nodeDown("kill -9 and wipe", c, node, func(ctx context.Context, node int) error {
 		if err := c.Kill(ctx, node); err != nil {
@@ -84,9 +84,10 @@ func Wiped(c *cluster.Cluster, node int) Fault {
 	return f
 }
 
-// Transferred hands the leadership of a partition (Lockstep: of all in its shard) to a node, by asking for it: it bites when
-// every node names that one as the leader in a newer epoch than before. Where leadership goes back by itself there is nothing
-// to take back, elsewhere Heal hands it back; it waits until the cluster is well.
+// Transferred hands the leadership of a partition (Lockstep: of all in its shard) to a node, by
+// asking for it. It bites when every node names that one as the leader in a newer epoch than
+// before. Where leadership goes back by itself there is nothing to take back, elsewhere Heal hands
+// it back; it waits until the cluster is well.
 func Transferred(c *cluster.Cluster, topic string, partition int32, to int) Fault {
 	var before raw.Leader
 	healed := false
@@ -130,7 +131,8 @@ func Transferred(c *cluster.Cluster, topic string, partition int32, to int) Faul
 	}
 }
 
-// handOver asks until it is done: a leader refuses for as long as it has not heard that node, and gives up what takes too long.
+// handOver asks until it is done. A leader refuses for as long as it has not heard that node, and
+// gives up what takes too long.
 func handOver(ctx context.Context, c *cluster.Cluster, topic string, partition int32, to int) error {
 	ctx, cancel := context.WithTimeout(ctx, linkFeltWithin)
 	defer cancel()

@@ -3,6 +3,8 @@ package faults
 import (
 	"context"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"lockstep/compat/internal/cluster"
@@ -12,8 +14,13 @@ import (
 // Latency delays what goes over edges by d in each direction, so that an answer takes 2d longer.
 func Latency(c *cluster.Cluster, d time.Duration, edges ...cluster.Edge) Fault {
 	late := toxic{kind: "latency", streams: bothWays, attrs: map[string]any{"latency": d.Milliseconds()}}
-	return toxicOver(c, fmt.Sprintf("latency %v on", d), edges, late, func(edges []cluster.Edge) probe {
+	var healed atomic.Bool
+	var quick sync.Map // edges over which an answer has come sooner than the fault allows, since it was healed
+	f := toxicOver(c, fmt.Sprintf("latency %v on", d), edges, late, func(edges []cluster.Edge) probe {
 		return all(edges, func(ctx context.Context, e cluster.Edge) (feel, string) {
+			if _, is := quick.Load(e); is {
+				return gone, fmt.Sprintf("%s: has answered sooner", e)
+			}
 			// The fastest of a few: a busy machine is slow at times, never fast.
 			fastest, err := time.Duration(0), error(nil)
 			for i := range 3 {
@@ -25,13 +32,23 @@ func Latency(c *cluster.Cluster, d time.Duration, edges ...cluster.Edge) Fault {
 					fastest = took
 				}
 			}
+			if fastest < 2*d && healed.Load() {
+				quick.Store(e, true)
+			}
 			return feels(fastest >= 2*d), fmt.Sprintf("%s: answers after %v and more", e, fastest.Round(time.Millisecond))
 		})
 	})
+	heal := f.heal
+	f.heal = func(ctx context.Context) error {
+		defer healed.Store(true)
+		return heal(ctx)
+	}
+	return f.Then(func() { healed.Store(false); quick.Clear() })
 }
 
-// Slicer has what goes over edges arrive in pieces of some 64 bytes. There is no pause between them: toxiproxy takes
-// half a millisecond a piece on a busy machine, and a reader must still keep up with its writer.
+// Slicer has what goes over edges arrive in pieces of some 64 bytes. There is no pause between
+// them. toxiproxy takes half a millisecond a piece on a busy machine, and a reader must still keep
+// up with its writer.
 func Slicer(c *cluster.Cluster, edges ...cluster.Edge) Fault {
 	sliced := toxic{kind: "slicer", streams: bothWays, attrs: map[string]any{"average_size": 64, "size_variation": 16, "delay": 0}}
 	return toxicOver(c, "sliced", edges, sliced, func(edges []cluster.Edge) probe {

@@ -3,7 +3,6 @@ package history
 import (
 	"bytes"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -37,6 +36,14 @@ func Of(p []byte) Bytes {
 		return Bytes{set: true, whole: p}
 	}
 	return Bytes{set: true, length: len(p), sum: sha256.Sum256(p), head: bytes.Clone(p[:headBytes])}
+}
+
+// Copy is Of for a p that may change, or that is a small part of something large.
+func Copy(p []byte) Bytes {
+	if len(p) <= wholeUpTo {
+		p = bytes.Clone(p)
+	}
+	return Of(p)
 }
 
 // Text keeps a string; it is never null.
@@ -90,15 +97,7 @@ type digest struct {
 }
 
 // MarshalJSON writes null, a base64 string, or an object with len, sha256 and head (hex).
-func (b Bytes) MarshalJSON() ([]byte, error) {
-	if !b.set {
-		return []byte("null"), nil
-	}
-	if b.length > 0 {
-		return json.Marshal(digest{b.length, hex.EncodeToString(b.sum[:]), hex.EncodeToString(b.head)})
-	}
-	return json.Marshal(base64.StdEncoding.EncodeToString(b.whole))
-}
+func (b Bytes) MarshalJSON() ([]byte, error) { return b.appendTo(nil), nil }
 
 // UnmarshalJSON reads what MarshalJSON writes.
 func (b *Bytes) UnmarshalJSON(p []byte) error {

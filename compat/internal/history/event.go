@@ -22,39 +22,43 @@ const (
 	// Expect: a reader was meant to read every acknowledged record in [Offset, To) of a partition. Where Handle is a group's id,
 	// its members were, together.
 	Expect Kind = "expect"
-	// Committed: the group of the member Handle was told, and has confirmed, that everything below Offset of a partition has
-	// been dealt with: no member is given any of it again.
+	// Committed: the group of the member Handle was told that everything below Offset of a
+	// partition has been dealt with, and has confirmed it. No member is given any of it again.
 	Committed Kind = "committed"
 	// Notice: what a client library reported beside records: Handle, Name (error, reset, rebalance, eof), Error.
 	Notice Kind = "notice"
-	// Probe: the suite itself fetched once, as a client would, and this is the answer: Handle (the session), Node,
-	// Topic, Partition, Offset asked for, To (one above the last record that came; Offset where none did), Start,
-	// Answer (none where none came), Error where what came makes no sense, or nothing did. What came follows as Batch
-	// events, Read events or both, with the same Handle and Node, before the session's next Probe. A session may ask
-	// another node each time.
+	// Probe: the suite itself fetched once, as a client would, and this is the answer. It has
+	// Handle (the session), Node, Topic, Partition, Offset asked for and Start. To is one above the
+	// last record that came, or Offset where none did. Answer is none where none came. Error is set
+	// where what came makes no sense, or nothing did. What came follows as Batch events, Read
+	// events or both, with the same Handle and Node, before the session's next Probe. A session may
+	// ask another node each time.
 	Probe Kind = "probe"
-	// Promised: the session Handle was promised more than every reader is, from here on. Name says what:
-	// PromisedLinearizable (every Probe of it shows all that was acknowledged before it began, and never less than another
-	// one before it), or PromisedOwnWrites (the same of what the producer named in Writer wrote).
+	// Promised: the session Handle was promised more than every reader is, from here on. Name says
+	// what. PromisedLinearizable: every Probe of it shows all that was acknowledged before it
+	// began, and never less than another one before it. PromisedOwnWrites: the same of what the
+	// producer named in Writer wrote.
 	Promised Kind = "promised"
-	// Batch: a batch as a replica stores it, fetched raw: Node, Topic, Partition, Batch; it belongs to the last RawRange
-	// or Probe with the same Handle.
+	// Batch: a batch as a replica stores it, fetched raw: Node, Topic, Partition, Batch. It belongs
+	// to the last RawRange or Probe with the same Handle.
 	Batch Kind = "batch"
-	// RawRange: batches of [Offset, To) were fetched raw from Node, as Handle; Error where it answered with one, Answer
-	// with what the last response said of the log (its high watermark, where known). The last ones of a partition are
-	// its final copies: they are taken when nobody writes any more, from Offset on to the end of the log.
+	// RawRange: batches of [Offset, To) were fetched raw from Node, as Handle. Error is set where
+	// it answered with one. Answer has what the last response said of the log (its high watermark,
+	// where known). The last ones of a partition are its final copies. They are taken when nobody
+	// writes any more, from Offset on to the end of the log.
 	RawRange Kind = "raw"
 	// Wrote: a batch that the suite itself built and produced raw, as sent: Batch, and Offset where it was stored.
 	Wrote Kind = "wrote"
-	// Fault, Bitten, Healed, Gone: a fault was injected, was seen to bite, was taken back, was seen to be gone:
-	// Name says which, Text what was seen.
+	// Fault, Bitten, Healed, Gone: a fault was injected, was seen to bite, was taken back, was seen
+	// to be gone. Name says which, Text what was seen.
 	Fault  Kind = "fault"
 	Bitten Kind = "bitten"
 	Healed Kind = "healed"
 	Gone   Kind = "gone"
-	// MustResume: after every fault named Name (empty: after every fault) the producer or reader Handle has to go on
-	// within Within, counted from On: Fault (a quorum is left, so it must find another way) or Healed. It says so of the
-	// whole cell, wherever it stands. A handle that had nothing to do after a fault is a violation too: nothing was seen.
+	// MustResume: after every fault named Name (empty: after every fault) the producer or reader
+	// Handle has to go on within Within. That counts from On: Fault (a quorum is left, so it must
+	// find another way) or Healed. It says so of the whole cell, wherever it stands. A handle that
+	// had nothing to do after a fault is a violation too: nothing was seen.
 	MustResume Kind = "must-resume"
 	// Wiped: Node's data directory was emptied: what it said of itself before binds it no longer.
 	Wiped Kind = "wiped"
@@ -75,8 +79,8 @@ const (
 	TxnBegun Kind = "txn-begun"
 	// TxnOffsets: transaction N of Handle commits offset To of a partition for Group, and its records are what came of [Offset, To).
 	TxnOffsets Kind = "txn-offsets"
-	// TxnEnding, TxnEnded: Handle was told to end its transaction N, by Name (Commit, Abort); and the client's answer to that, with Error
-	// where it could not.
+	// TxnEnding, TxnEnded: Handle was told to end its transaction N, by Name (Commit, Abort). Then
+	// the client answered that, with Error where it could not.
 	TxnEnding Kind = "txn-ending"
 	TxnEnded  Kind = "txn-ended"
 	// Stable: Node answered a question for committed transactions, which began at Start, for a partition from Offset on: Answer. The
@@ -84,18 +88,20 @@ const (
 	Stable Kind = "stable"
 	// MustPass: from here on, an answer's last stable offset passes every transaction whose end was answered Within ago.
 	MustPass Kind = "must-pass"
-	// GroupAt: asked at Start, the coordinator said that Group has committed Offset of a partition (-1: nothing), and that no
-	// transaction is about to change it. The last one of a partition is from when nobody writes any more.
+	// GroupAt: asked at Start, the coordinator said that Group has committed Offset of a partition
+	// (-1: nothing). No transaction is about to change it. The last one of a partition is from when
+	// nobody writes any more.
 	GroupAt Kind = "group-at"
 	// ReadAll: the reader Handle was meant to be given every committed record in [Offset, To) of a partition, once.
 	ReadAll Kind = "read-all"
 	// Table: Handle has read a compacted partition from its beginning up to To, and so knows the newest value of each key. Deletions
 	// stay for Within at least.
 	Table Kind = "table"
-	// Retried: the cell begins anew, for what came before showed nothing or was only too late (Text says why).
+	// Retried: the cell begins again, for what came before showed nothing or was only too late (Text says why).
 	Retried Kind = "retried"
-	// Verdict: how the cell ended, as its last event: Name is the status that the scenario's own complaints make, Text
-	// these complaints, Counts["violations"] how many the oracles found.
+	// Verdict: how the cell ended, as its last event. Name is the status that the scenario's own
+	// complaints make, and Text has these complaints. Counts["violations"] is how many the oracles
+	// found.
 	Verdict Kind = "verdict"
 	// Remark: a line of text worth keeping in its place in time.
 	Remark Kind = "remark"
@@ -176,8 +182,8 @@ type RawBatch struct {
 	CRC         uint32 `json:"crc"`      // as stored
 	Computed    uint32 `json:"computed"` // CRC-32C of byte 21 to the end, computed by the suite
 	Body        Bytes  `json:"body"`     // everything from byte 16 (magic) on
-	// Producer is the id of whoever sent the batch, where it is of a transaction; Marker how it ends that one: Commit, Abort, or
-	// "" for records.
+	// Producer is the id of whoever sent the batch, where it is of a transaction. Marker is how it
+	// ends that one: Commit, Abort, or "" for records.
 	Producer int64  `json:"producer,omitempty"`
 	Marker   string `json:"marker,omitempty"`
 }

@@ -58,6 +58,35 @@ func TestWaitSeesPastAndComing(t *testing.T) {
 	}
 }
 
+// TestEventsStay checks that all events are there, in order, however often they are asked for, and that a slice that was given
+// out does not change.
+func TestEventsStay(t *testing.T) {
+	c := New(time.Now).Cell("2.1/x")
+	var early []Event
+	for i := range int64(5 * piece) {
+		c.Append(Event{N: i})
+		if n, _ := c.Changed(); int64(n) != i+1 {
+			t.Fatalf("%d events of %d", n, i+1)
+		}
+		if i%97 == 0 || i == 3*piece {
+			early = c.Events()
+		}
+		if i%(2*piece) == 0 {
+			_ = append(early, Event{N: -1})
+		}
+	}
+	for _, events := range [][]Event{early, c.Events()} {
+		for i, e := range events {
+			if e.N != int64(i) {
+				t.Fatalf("event %d is %d", i, e.N)
+			}
+		}
+	}
+	if n := len(c.Events()); n != 5*piece {
+		t.Errorf("%d events in the end", n)
+	}
+}
+
 func TestSavedHistoryLoads(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "history.jsonl")
 	log, err := Create(path, time.Now)
@@ -79,7 +108,8 @@ func TestSavedHistoryLoads(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	events, err := Load(f)
+	var events []Event
+	err = Load(f, func(e *Event) { events = append(events, *e) })
 	if err != nil || len(events) != 1 {
 		t.Fatal(events, err)
 	}

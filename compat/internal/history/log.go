@@ -1,37 +1,44 @@
 package history
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"os"
+	"slices"
 	"sync"
 	"time"
 )
 
 // Log is the history of a run. Safe for concurrent use.
 //
-// Events go to the file at once (buffered) and stay in memory until their cell is dropped: oracles look at one
-// cell at a time, and a long run must not grow without bound.
+// Events go to the file at once (buffered) and stay in memory until their cell is dropped. Oracles
+// look at one cell at a time, and a long run must not grow without bound.
 type Log struct {
 	now func() time.Time
 
-	mu     sync.Mutex
-	cells  map[string]*cellLog
-	out    *bufio.Writer
-	file   io.Closer
-	sinkTo *json.Encoder
-	err    error // the first failure to write; told by Close
+	mu    sync.Mutex // guards all below
+	cells map[string]*cellLog
+	out   *sink // nil: the log lives in memory only, or is closed
 }
 
 type cellLog struct {
-	events  []Event
-	tallies map[string]Tally
-	changed chan struct{} // closed and replaced at every append
-	since   int64         // when the cell began anew; 0: it never did
+	events  []Event   // but for the newest ones
+	newest  [][]Event // in pieces of a fixed size, so that they are copied once only, when somebody asks for all
+	count   int       // of both
+	handles map[string]*progress
+	changed chan struct{} // closed at the next append; nil: nobody waits for one
+	since   int64         // when the cell began again; 0: it never did
+}
+
+// progress is how far a handle has come, and who waits for it to come further.
+type progress struct {
+	Tally
+	awaited []*await
+}
+
+type await struct {
+	wanted func(Tally) bool
+	seen   chan struct{} // closed once the tally is as wanted
 }
 
 // Tally is how far a handle of a cell has come.
@@ -41,20 +48,28 @@ type Tally struct {
 	Next                int64 // one above the highest offset acknowledged, or delivered
 }
 
-func (t Tally) add(e Event) Tally {
+func (p *progress) add(e *Event) {
 	switch e.Kind {
 	case Sent:
-		t.Sent++
+		p.Sent++
 	case Failed:
-		t.Failed++
+		p.Failed++
 	case Acked:
-		t.Acked++
-		t.Next = max(t.Next, e.Offset+1)
+		p.Acked++
+		p.Next = max(p.Next, e.Offset+1)
 	case Read:
-		t.Read++
-		t.Next = max(t.Next, e.Offset+1)
+		p.Read++
+		p.Next = max(p.Next, e.Offset+1)
+	default:
+		return
 	}
-	return t
+	p.awaited = slices.DeleteFunc(p.awaited, func(a *await) bool {
+		if !a.wanted(p.Tally) {
+			return false
+		}
+		close(a.seen)
+		return true
+	})
 }
 
 // New makes a log that lives in memory only, for tests.
@@ -69,9 +84,7 @@ func Create(path string, now func() time.Time) (*Log, error) {
 		return nil, fmt.Errorf("create history: %w", err)
 	}
 	l := New(now)
-	l.file = f
-	l.out = bufio.NewWriterSize(f, 1<<20)
-	l.sinkTo = json.NewEncoder(l.out)
+	l.out = newSink(f)
 	return l, nil
 }
 
@@ -82,17 +95,17 @@ func (l *Log) Close() error {
 	if l.out == nil {
 		return nil
 	}
-	err := errors.Join(l.err, l.out.Flush(), l.file.Close())
-	l.out, l.sinkTo = nil, nil
+	err := l.out.close()
+	l.out = nil
 	return err
 }
 
-// Flush writes out what is buffered, so that a killed run leaves all of its finished cells.
+// Flush has what is buffered be written, so that a killed run leaves all of its finished cells.
 func (l *Log) Flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.out != nil {
-		l.err = errors.Join(l.err, l.out.Flush())
+		l.out.flush()
 	}
 }
 
@@ -102,13 +115,47 @@ func (l *Log) Cell(name string) *Cell { return &Cell{log: l, name: name} }
 func (l *Log) cell(name string) *cellLog {
 	c := l.cells[name]
 	if c == nil {
-		c = &cellLog{tallies: map[string]Tally{}, changed: make(chan struct{})}
+		c = &cellLog{handles: map[string]*progress{}}
 		l.cells[name] = c
 	}
 	return c
 }
 
-func (l *Log) append(e Event) {
+// piece is how many events are allocated at a time.
+const piece = 256
+
+func (c *cellLog) add(e *Event) {
+	c.count++
+	last := len(c.newest) - 1
+	if last < 0 || len(c.newest[last]) == piece {
+		c.newest = append(c.newest, make([]Event, 0, piece))
+		last++
+	}
+	c.newest[last] = append(c.newest[last], *e)
+}
+
+// all returns every event in one slice.
+func (c *cellLog) all() []Event {
+	c.events = slices.Grow(c.events, c.count-len(c.events))
+	for _, events := range c.newest {
+		c.events = append(c.events, events...)
+	}
+	if len(c.newest) > 0 {
+		c.newest = [][]Event{c.newest[0][:0]} // used again
+	}
+	return c.events[:c.count:c.count]
+}
+
+func (c *cellLog) progress(handle string) *progress {
+	p := c.handles[handle]
+	if p == nil {
+		p = &progress{}
+		c.handles[handle] = p
+	}
+	return p
+}
+
+func (l *Log) append(e *Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if e.At == 0 {
@@ -118,15 +165,17 @@ func (l *Log) append(e Event) {
 	if e.At < c.since {
 		return // of what came before: a client that was ended said it, and it was read only now
 	}
-	if l.sinkTo != nil && l.err == nil {
-		l.err = l.sinkTo.Encode(&e)
+	if l.out != nil {
+		l.out.append(e)
 	}
-	c.events = append(c.events, e)
+	c.add(e)
 	if e.Handle != "" {
-		c.tallies[e.Handle] = c.tallies[e.Handle].add(e)
+		c.progress(e.Handle).add(e)
 	}
-	close(c.changed)
-	c.changed = make(chan struct{})
+	if c.changed != nil {
+		close(c.changed)
+		c.changed = nil
+	}
 }
 
 // Cell is one cell's part of a Log.
@@ -141,7 +190,7 @@ func (c *Cell) Name() string { return c.name }
 // Append adds an event; its Cell is set, and its time when it has none.
 func (c *Cell) Append(e Event) {
 	e.Cell = c.name
-	c.log.append(e)
+	c.log.append(&e)
 }
 
 // Logf adds a line of text.
@@ -153,8 +202,7 @@ func (c *Cell) Logf(format string, args ...any) {
 func (c *Cell) Events() []Event {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	events := c.log.cell(c.name).events
-	return events[:len(events):len(events)]
+	return c.log.cell(c.name).all()
 }
 
 // Changed is closed at the next append to this cell; it comes with how many events there are now.
@@ -162,29 +210,38 @@ func (c *Cell) Changed() (int, <-chan struct{}) {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
 	cell := c.log.cell(c.name)
-	return len(cell.events), cell.changed
+	if cell.changed == nil {
+		cell.changed = make(chan struct{})
+	}
+	return cell.count, cell.changed
 }
 
 // Tally is how far a handle has come.
 func (c *Cell) Tally(handle string) Tally {
 	c.log.mu.Lock()
 	defer c.log.mu.Unlock()
-	return c.log.cell(c.name).tallies[handle]
+	return c.log.cell(c.name).progress(handle).Tally
 }
 
-// Until waits until the handle's tally is as wanted, or ctx ends. The error wraps ctx's and says how far it came.
+// Until waits until the handle's tally is as wanted, or ctx ends. wanted must not use the log. The error wraps ctx's and says
+// how far the handle came.
 func (c *Cell) Until(ctx context.Context, what, handle string, wanted func(Tally) bool) error {
-	for {
-		_, changed := c.Changed()
-		t := c.Tally(handle)
-		if wanted(t) {
-			return nil
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s (%s, so far %+v): %w", what, handle, t, ctx.Err())
-		}
+	c.log.mu.Lock()
+	p, a := c.log.cell(c.name).progress(handle), &await{wanted, make(chan struct{})}
+	if wanted(p.Tally) {
+		c.log.mu.Unlock()
+		return nil
+	}
+	p.awaited = append(p.awaited, a)
+	c.log.mu.Unlock()
+	select {
+	case <-a.seen:
+		return nil
+	case <-ctx.Done():
+		c.log.mu.Lock()
+		defer c.log.mu.Unlock()
+		p.awaited = slices.DeleteFunc(p.awaited, func(other *await) bool { return other == a })
+		return fmt.Errorf("waiting for %s (%s, so far %+v): %w", what, handle, p.Tally, ctx.Err())
 	}
 }
 
@@ -195,7 +252,7 @@ func (c *Cell) Drop() {
 	delete(c.log.cells, c.name)
 }
 
-// Restart forgets the cell's events, as Drop does, and notes that the cell begins anew and why. Events from before that
+// Restart forgets the cell's events, as Drop does, and notes that the cell begins again and why. Events from before that
 // are learnt of later, from clients that have been ended, are left out.
 func (c *Cell) Restart(why string) {
 	c.log.mu.Lock()
@@ -223,22 +280,5 @@ func (c *Cell) Wait(ctx context.Context, what string, saw func(Event) bool) erro
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for %s: %w", what, ctx.Err())
 		}
-	}
-}
-
-// Load reads a saved history, all cells, in order.
-func Load(r io.Reader) ([]Event, error) {
-	dec := json.NewDecoder(r)
-	var events []Event
-	for {
-		var e Event
-		err := dec.Decode(&e)
-		if errors.Is(err, io.EOF) {
-			return events, nil
-		}
-		if err != nil {
-			return events, fmt.Errorf("history: event %d: %w", len(events)+1, err)
-		}
-		events = append(events, e)
 	}
 }

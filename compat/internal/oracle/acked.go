@@ -14,9 +14,9 @@ func acked(ix *index) []Violation {
 	return append(vs, unequal(ix)...)
 }
 
-// unequal checks every record read against the write that belongs there. Reads at an offset without an
-// acknowledgement are matched with writes whose offset nobody knows (no verdict, given up, or a client that tells
-// none), each of which can stand in one place only.
+// unequal checks every record read against the write that belongs there. Reads at an offset without
+// an acknowledgement are matched with writes whose offset nobody knows. Such a write has no
+// verdict, was given up, or is of a client that tells none. It can stand in one place only.
 func unequal(ix *index) []Violation {
 	ix.placed = map[place]*write{}
 	taken := map[*write]bool{}
@@ -61,8 +61,9 @@ func (ix *index) unplaced(e *history.Event, taken map[*write]bool) *write {
 	return nil
 }
 
-// stranger says what a record is that stands where nothing was put: a second copy of a record (a violation of
-// oracle 2 where its producer promises that there is none), or one that nobody sent.
+// stranger says what a record is that stands where nothing was put. It is a second copy of a
+// record, or one that nobody sent. A second copy violates oracle 2 where its producer promises that
+// there is none.
 func stranger(ix *index, e *history.Event) (Violation, bool) {
 	v := seen(1, "phantom", e)
 	v.Actual = e.Record.String()

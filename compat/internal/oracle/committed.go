@@ -4,10 +4,11 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// committed is oracle 4: no replica shows what is not committed. What is committed stays, so whatever was ever shown at an
-// offset is what lies there in the end; what a replica showed and no final log holds was never committed ("vanished"; it
-// is not "lost", which is said of acknowledged records that nobody may have shown). Nor does a replica claim a high
-// watermark above all that was ever committed, or above what it holds, or give out what lies above the one it claims.
+// committed is oracle 4: no replica shows what is not committed. What is committed stays, so
+// whatever was ever shown at an offset is what lies there in the end. What a replica showed and no
+// final log holds was never committed: it has "vanished". "Lost" is said of acknowledged records,
+// which nobody may have shown. Nor does a replica claim a high watermark above all that was ever
+// committed, or above what it holds. It gives out nothing above the one it claims.
 func committed(ix *index) []Violation {
 	vs := aboveOwn(ix)
 	for _, f := range ix.probes() {
@@ -77,16 +78,17 @@ func aboveOwn(ix *index) []Violation {
 // replaced: a batch that a session was given lies in the final log.
 func replaced(l *finalLog, e *history.Event) []Violation {
 	b := e.Batch
-	v := seen(4, "vanished", e)
-	v.Offset, v.To, v.Actual = b.BaseOffset, b.LastOffset+1, b.Body.String()
 	last := l.batchAt(b.BaseOffset)
 	switch {
 	case b.LastOffset < l.from, last != nil && sameBatch(last.Batch, b):
 		return nil
-	case last == nil && b.BaseOffset >= l.end:
-		return []Violation{v.say("the replica gave out a batch of epoch %d that no final log holds: they end at %d", b.LeaderEpoch, l.end)}
-	case last == nil:
+	case last == nil && b.BaseOffset < l.end:
 		return nil // a hole in the copies, or below their start: raw.go says so
+	}
+	v := seen(4, "vanished", e)
+	v.Offset, v.To, v.Actual = b.BaseOffset, b.LastOffset+1, b.Body.String()
+	if last == nil {
+		return []Violation{v.say("the replica gave out a batch of epoch %d that no final log holds: they end at %d", b.LeaderEpoch, l.end)}
 	}
 	v.Rule, v.Expected = "overwritten", last.Batch.Body.String()
 	return []Violation{v.say("the replica gave out the batch %d to %d of epoch %d; in the end the batch %d to %d of epoch %d lies there",
@@ -96,15 +98,15 @@ func replaced(l *finalLog, e *history.Event) []Violation {
 // shown: a record that anybody was given lies in the final log. A record that nobody sent is not looked at: it was not
 // overwritten but is wrong, which other oracles say.
 func shown(ix *index, l *finalLog, e *history.Event) []Violation {
+	last := l.records[e.Offset]
+	if e.Offset < l.end && (last == nil || last.Record.Differs(e.Record) == "" || !ix.wasSent(e)) {
+		return nil
+	}
 	v := seen(4, "vanished", e)
 	v.Actual = e.Record.String()
 	if e.Offset >= l.end {
 		v.Expected = "nothing"
 		return []Violation{v.of(ix.at[of(e)][e.Offset]).say("shown to a reader, but in no final log: they end at %d", l.end)}
-	}
-	last := l.records[e.Offset]
-	if last == nil || last.Record.Differs(e.Record) == "" || !ix.wasSent(e) {
-		return nil
 	}
 	v.Rule, v.Expected = "overwritten", last.Record.String()
 	return []Violation{v.of(ix.at[of(e)][e.Offset]).say("a record that was sent was shown here; in the end another one lies here, on node %d", last.Node)}

@@ -1,7 +1,7 @@
 // Package oracle judges a history. Its functions are pure: events in, violations out; no cluster, no clock.
 //
-// Read violation.go for what a judgement is, lives.go, index.go and finallog.go for how the events of a cell are laid out for
-// judging, then one file per oracle:
+// violation.go says what a judgement is. lives.go, index.go and finallog.go lay out the events of a
+// cell for judging. Then each oracle has a file:
 //
 //   - acked.go (1): what is read is what was acknowledged at its offset, equal in every field that the client can show;
 //     and nothing is read that was never sent;
@@ -29,6 +29,7 @@
 //   - A commit whose answer was lost may have either outcome.
 //   - Records may be visible only some time after the answer.
 //
-// An oracle that cannot see enough says so: a reader without records, a promise without a probe, or a bound without
-// its fault is a violation (rule "vacuous"), never a pass; so is a search that was given up (rule "unknown").
+// An oracle that cannot see enough says so. A reader without records, a promise without a probe, or
+// a bound without its fault is a violation (rule "vacuous"), never a pass. So is a search that was
+// given up (rule "unknown").
 package oracle

@@ -6,8 +6,8 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// epochs is the part of oracle 5 about the leader epochs in batches: they rise with the offsets, and a batch is stamped
-// with the epoch of the leader that took it.
+// epochs is the part of oracle 5 about the leader epochs in batches. They rise with the offsets,
+// and a batch is stamped with the epoch of the leader that took it.
 func epochs(ix *index) []Violation {
 	vs := epochsRise(ix)
 	leaders := leadersTold(ix)
@@ -64,8 +64,8 @@ func leadersTold(ix *index) map[tp][]reign {
 	return told
 }
 
-// unstamped: a stored batch has an epoch, and none that was over when its first record was sent: what an older leader takes
-// after a new one has taken over is never committed.
+// unstamped: a stored batch has an epoch, and none that was over when its first record was sent.
+// What an older leader takes after a new one has taken over is never committed.
 func unstamped(ix *index, told []reign, e *history.Event) (Violation, bool) {
 	b := e.Batch
 	v := seen(5, "epoch-unstamped", e)

@@ -76,8 +76,9 @@ func (ix *index) findFinals() {
 	}
 }
 
-// agreed is the highest of the nodes' high watermarks that a second one confirms, if there is a second: one that names too
-// much must not be its own witness. (Nobody writes any more when the last copies are taken.)
+// agreed is the highest of the nodes' high watermarks that a second one confirms, if there is a
+// second. One that names too much must not be its own witness. (Nobody writes any more when the
+// last copies are taken.)
 func agreed(named map[int]int64) int64 {
 	all := slices.Sorted(maps.Values(named))
 	if len(all) == 0 {

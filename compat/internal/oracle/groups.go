@@ -4,10 +4,14 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// behindCommit is the part of oracle 2 about groups: what a group has confirmed to be dealt with is given to none of its members
-// again, whoever owns the partition and whoever coordinates the group by then. (What was not committed may be.) Of records
-// that a member is given one after the other, the first is told.
+// behindCommit is the part of oracle 2 about groups. What a group has confirmed to be dealt with is
+// given to none of its members again. That holds whoever owns the partition, and whoever
+// coordinates the group by then. (What was not committed may be.) Of records that a member is given
+// one after the other, the first is told.
 func behindCommit(ix *index) []Violation {
+	if len(ix.groups) == 0 {
+		return nil
+	}
 	type share struct {
 		group string
 		tp    tp

@@ -92,8 +92,9 @@ func stale(f *fetch, rule string, w *write) Violation {
 		w.n, w.handle, time.Duration(f.Start-w.ackedAt).Round(time.Microsecond), f.end())
 }
 
-// The model of a partition is its length: what lies where is judged by other oracles. An append can take place where
-// the log has the length of the offset it was given; a read where it has the length that was read.
+// The model of a partition is its length: what lies where is judged by other oracles. An append can
+// take place where the log has the length of the offset it was given. A read can where it has the
+// length that was read.
 type logStep struct {
 	append bool
 	at     int64 // the offset given, or the length read
@@ -195,8 +196,8 @@ func (ix *index) earliestUnresolved(key tp) int64 {
 	return first
 }
 
-// culprits names reads that cannot be, where one look shows it: a read below what had been acknowledged, below what an
-// earlier read had shown, or above what had been sent.
+// culprits names reads that cannot be, where one look shows it. That is a read below what had been
+// acknowledged, below what an earlier read had shown, or above what had been sent.
 func culprits(ix *index, key tp, probes []*fetch) []Violation {
 	var vs []Violation
 	for _, f := range probes {

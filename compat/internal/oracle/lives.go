@@ -7,8 +7,8 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// lives tells a topic that was deleted from the one that was made again under its name: what happened before the deletion is said
-// of a topic with another name.
+// lives tells a topic that was deleted from the one that was made again under its name. What
+// happened before the deletion is said of a topic with another name.
 func lives(events []history.Event) []history.Event {
 	deleted := map[string][]int64{} // topic → when, ns since 1970
 	for _, e := range events {

@@ -7,8 +7,9 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// monotonic is the part of oracle 5 about replicas: high watermark, log start and leader epoch of a replica never fall,
-// also across restarts, whether it tells them of itself or in its answers.
+// monotonic is the part of oracle 5 about replicas. High watermark, log start and leader epoch of a
+// replica never fall, also across restarts. It does not matter whether it tells them of itself or
+// in its answers.
 func monotonic(ix *index) []Violation {
 	var vs []Violation
 	for _, s := range statements(ix) {

@@ -67,8 +67,8 @@ func two(more ...h.Event) []h.Event {
 	return append([]h.Event{sent("p", 0, "a"), sent("p", 1, "b"), ack("p", 0, 0), ack("p", 1, 1)}, more...)
 }
 
-// probe is an answer of a node to a session that asked for offset from on: the records, each one letter of values, come
-// with it.
+// probe is an answer of a node to a session that asked for offset from on. The records come with
+// it, each one letter of values.
 func probe(session string, node int, from, hw int64, values string) []h.Event {
 	e := h.Event{Kind: h.Probe, Handle: session, Node: node, Topic: "t", Offset: from, To: from + int64(len(values)),
 		Answer: &h.Answer{HighWatermark: hw, Preferred: -1, LeaderEpoch: -1}}

@@ -4,9 +4,9 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// oneValue is oracle 2: an offset has one value for everyone and for ever; acknowledgements do not share an
-// offset; an idempotent producer's records lie in the order of sending; a reader never goes back by itself.
-// (A record that stands twice is found beside phantoms, in acked.go.)
+// oneValue is oracle 2. An offset has one value for everyone and for ever, and acknowledgements do
+// not share an offset. An idempotent producer's records lie in the order of sending. A reader never
+// goes back by itself. (A record that stands twice is found beside phantoms, in acked.go.)
 func oneValue(ix *index) []Violation {
 	var vs []Violation
 	for _, w := range ix.clashes {

@@ -68,9 +68,11 @@ type Still struct {
 	From   int64 // ns since 1970
 }
 
-// LongestStill finds the longest unavailability of a cell: for a reader, the time without a delivery while something
-// acknowledged was unread (from its first record on, so that a client's start does not count), and the same for a group whose
-// members were to read all together; for a producer, the time without an acknowledgement while something sent had none.
+// LongestStill finds the longest unavailability of a cell. For a reader, that is the time without a
+// delivery while something acknowledged was unread. It counts from its first record on, so that a
+// client's start does not count. The same holds for a group whose members were to read all
+// together. For a producer, it is the time without an acknowledgement while something sent had
+// none.
 func LongestStill(events []history.Event) Still {
 	var worst Still
 	for handle, s := range stills(events) {

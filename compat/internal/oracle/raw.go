@@ -6,9 +6,10 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// raw is oracle 3: every replica holds the same batches over what was fetched raw from it, each under a right
-// CRC-32C, and those that the suite itself produced lie there as they were sent, from byte 16 on. An answer begins with
-// the batch that holds the offset asked for, be that in the middle of a batch or at the edge of a segment.
+// raw is oracle 3. Every replica holds the same batches over what was fetched raw from it, each
+// under a right CRC-32C. Those that the suite itself produced lie there as they were sent, from
+// byte 16 on. An answer begins with the batch that holds the offset asked for. That may lie in the
+// middle of a batch or at the edge of a segment.
 func raw(ix *index) []Violation {
 	var vs []Violation
 	for _, e := range ix.batches {
@@ -30,8 +31,9 @@ func batchViolation(e *history.Event, rule, message, expected, actual string) Vi
 	return v
 }
 
-// contiguous: the batches of a fetch begin with the one that holds the offset asked for, and follow each other without a
-// hole and without overlap, to the end of the range, where there was one.
+// contiguous: the batches of a fetch begin with the one that holds the offset asked for. They
+// follow each other without a hole and without overlap. Where there was a range, they reach its
+// end.
 func contiguous(f *fetch) []Violation {
 	if f.Kind == history.RawRange && f.Error != "" {
 		return []Violation{seen(3, "raw-fetch", f.Event).say("could not be fetched raw: %s", f.Error)}
@@ -57,10 +59,11 @@ func contiguous(f *fetch) []Violation {
 	return nil
 }
 
-// replicasAgree compares the batches at each base offset with each other: those of copies with the first copy's, and
-// those of sessions' probes with the final copies', where they are the same batch at all (else it was replaced, which
-// committed.go says). Every copy covers its whole range (else contiguous has complained), so a batch that one replica
-// lacks shows as another batch at the same place.
+// replicasAgree compares the batches at each base offset with each other. Those of copies are
+// compared with the first copy's. Those of sessions' probes are compared with the final copies',
+// where they are the same batch at all. Else it was replaced, which committed.go says. Every copy
+// covers its whole range (else contiguous has complained), so a batch that one replica lacks shows
+// as another batch at the same place.
 func replicasAgree(ix *index) []Violation {
 	first := map[place]*history.Event{}
 	var vs []Violation
@@ -112,6 +115,9 @@ func batchesDiffer(f, e *history.Event) []Violation {
 
 // asSent: a batch produced raw lies at its acknowledged offset with the bytes and the CRC it was sent with.
 func asSent(ix *index) []Violation {
+	if len(ix.wrote) == 0 {
+		return nil
+	}
 	at := map[place][]*history.Event{}
 	for _, e := range ix.batches {
 		at[place{of(e), e.Batch.BaseOffset}] = append(at[place{of(e), e.Batch.BaseOffset}], e)

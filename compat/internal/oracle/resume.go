@@ -16,16 +16,17 @@ type Resumed struct {
 	At     int64        // when that was, ns since 1970
 	Handle string
 	Writer bool
-	// For is the time until its next acknowledgement, or until it was given the first record that nobody had been given or
-	// told of when the fault bit or was healed; -1 when that never came.
+	// For is the time until a producer's next acknowledgement. For a reader it is the time until
+	// the first record that was new to all when the fault bit or was healed. It is -1 when that
+	// never came.
 	For time.Duration
 	// Idle: it had nothing to do: a producer that sent nothing more, a reader for which there was nothing new.
 	Idle bool
 }
 
-// Resumes measures for every fault of a cell, and for each healing, how long every producer and every reader took to go
-// on. An acknowledgement or a record counts only when it came after the fault was seen to bite (or after the healing
-// began), though the time is counted from the injection.
+// Resumes measures for every fault of a cell, and for each healing, how long every producer and
+// every reader took to go on. An acknowledgement or a record counts only when it came after the
+// fault was seen to bite, or after the healing began. But the time is counted from the injection.
 func Resumes(events []history.Event) []Resumed {
 	r := newResumer(events)
 	var out []Resumed
@@ -53,8 +54,8 @@ func Resumes(events []history.Event) []Resumed {
 	return out
 }
 
-// seenAt is when the fault that the first event injects was seen to bite, or the one that it heals to be gone; the event's own time
-// where that was not seen.
+// seenAt is when the fault that the first event injects was seen to bite, or the one that it heals
+// to be gone. Where that was not seen, it is the event's own time.
 func seenAt(events []history.Event, what history.Kind) int64 {
 	for i := range events {
 		if events[i].Kind == what && events[i].Name == events[0].Name {

@@ -8,9 +8,10 @@ import (
 // offsetOutOfRange is Kafka's error code.
 const offsetOutOfRange = 1
 
-// sessions is the part of oracle 5 about readers, which may ask another replica each time: no client loses its position,
-// and whoever was given records up to an offset is never told by any replica that this offset is not there, unless
-// records were deleted; nor does an answer skip records. (Other data in the same place is oracle 2's or 4's.)
+// sessions is the part of oracle 5 about readers, which may ask another replica each time. No
+// client loses its position. Whoever was given records up to an offset is never told by any replica
+// that this offset is not there, unless records were deleted. Nor does an answer skip records.
+// (Other data in the same place is oracle 2's or 4's.)
 func sessions(ix *index) []Violation {
 	given := map[reader]int64{} // one above the highest offset that the reader was given
 	var vs []Violation

@@ -8,8 +8,8 @@ import (
 	h "lockstep/compat/internal/history"
 )
 
-// large is a history of about n events in which everything happens: writes of which some have no verdict, two readers,
-// copies of three replicas, faults, and a session with promises.
+// large is a history of about n events in which everything happens. It has writes of which some
+// have no verdict, two readers, copies of three replicas, faults, and a session with promises.
 func large(n int) []h.Event {
 	var events []h.Event
 	writes := n / 5
@@ -57,7 +57,11 @@ func large(n int) []h.Event {
 
 // A cell's history must be judged in about a second, also when it is long.
 func TestJudgeIsFast(t *testing.T) {
-	events := large(100_000)
+	n := 100_000
+	if testing.Short() { // the race detector takes twenty times as long
+		n = 10_000
+	}
+	events := large(n)
 	start := time.Now()
 	vs := Judge(events)
 	took := time.Since(start)
@@ -78,8 +82,8 @@ func BenchmarkJudge(b *testing.B) {
 	}
 }
 
-// A session on each node that asks ten times a second for a minute, while a client writes; some writes have no verdict and
-// are stored all the same, and each is under way while others are.
+// A session on each node that asks ten times a second for a minute, while a client writes. Some
+// writes have no verdict and are stored all the same. Each is under way while others are.
 func TestPromisesAreCheckedFast(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	var events []h.Event

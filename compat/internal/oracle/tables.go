@@ -2,8 +2,9 @@ package oracle
 
 import "lockstep/compat/internal/history"
 
-// tables is oracle 16: who has read a compacted partition from its beginning to its end knows the newest value of each key, and
-// that a deleted key is deleted. It does not matter which replicas gave what.
+// tables is oracle 16. Who has read a compacted partition from its beginning to its end knows the
+// newest value of each key. For a deleted key it knows that. It does not matter which replicas gave
+// what.
 func tables(ix *index) []Violation {
 	var vs []Violation
 	keyed := map[tp]*keyedWrites{}
@@ -94,8 +95,9 @@ func (k *keyedWrites) judge(table *history.Event, given []*history.Event) []Viol
 	return vs
 }
 
-// wrong says what is wrong with the last record of a key that a reader was given (nil: none), when w is the newest that was
-// acknowledged. A newer one than w was sent by a client that gave up; acked.go says whether it was.
+// wrong says what is wrong with the last record of a key that a reader was given (nil: nothing is).
+// w is the newest that was acknowledged. A newer one than w was sent by a client that gave up;
+// acked.go says whether it was.
 func (k *keyedWrites) wrong(w *write, got *history.Event, table *history.Event, given []*history.Event) (rule, message string) {
 	deleted := w.record.Value.IsNull()
 	switch {

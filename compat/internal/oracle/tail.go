@@ -7,10 +7,11 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// tail is oracle 8, and the part of oracle 1 that looks for what is missing: each reader that was meant to read a range
-// has read all that was acknowledged in it. What lies behind the last record it was given is its tail (oracle 8: it
-// stopped too early), what lies before it was skipped (oracle 1). Of both it says whether the record is lost, that is in
-// no replica's log, or undelivered, and it says so of whole runs of records.
+// tail is oracle 8, and the part of oracle 1 that looks for what is missing. Each reader that was
+// meant to read a range has read all that was acknowledged in it. What lies behind the last record
+// it was given is its tail (oracle 8: it stopped too early). What lies before it was skipped
+// (oracle 1). Of both it says whether the record is lost, that is in no replica's log, or
+// undelivered. It says so of whole runs of records.
 func tail(ix *index) []Violation {
 	var vs []Violation
 	for _, e := range ix.expects {
@@ -73,8 +74,8 @@ func missing(ix *index, expect *history.Event) []Violation {
 	return vs
 }
 
-// stored are a partition's acknowledged writes by offset: also those whose client did not say where they lie, once any reader
-// has found them (see acked.go, which comes first).
+// stored are a partition's acknowledged writes by offset. They include those whose client did not
+// say where they lie, once any reader has found them (see acked.go, which comes first).
 func (ix *index) stored(key tp) map[int64]*write {
 	all := map[int64]*write{}
 	maps.Copy(all, ix.at[key])

@@ -90,8 +90,8 @@ func unsure(covers []cover, next, most int64) int64 {
 	return next
 }
 
-// offsetTold judges what a coordinator said of a group's offset: it is where a transaction ends whose commit was asked for by then, and
-// not behind one that was answered before the question.
+// offsetTold judges what a coordinator said of a group's offset. It is where a transaction ends
+// whose commit was asked for by then, and not behind one that was answered before the question.
 func offsetTold(covers []cover, start, end int64, e *history.Event, last bool) []Violation {
 	at := max(e.Offset, start)
 	possible, least := at == start, start

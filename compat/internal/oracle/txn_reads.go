@@ -6,8 +6,8 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// uncommittedReads is oracle 10: who reads committed transactions only is given nothing of another one, nor anything of one that
-// commits later before its client was told to commit it.
+// uncommittedReads is oracle 10. Who reads committed transactions only is given nothing of another
+// one. Nor is it given anything of one before its client was told to commit it.
 func uncommittedReads(l *ledger) []Violation {
 	type run struct {
 		reader string
@@ -49,8 +49,8 @@ func (l *ledger) txnOf(e *history.Event) *txn {
 	return l.of[w]
 }
 
-// tooSoon says what is wrong with a record that a reader of committed transactions was given, by the log and by what its client knows;
-// "": nothing.
+// tooSoon says what is wrong with a record that a reader of committed transactions was given, by
+// the log and by what its client knows. "" means nothing.
 func tooSoon(e *history.Event, p *part, t *txn) (rule, why string) {
 	switch {
 	case p != nil && p.end == wasAborted:
@@ -69,8 +69,8 @@ func tooSoon(e *history.Event, p *part, t *txn) (rule, why string) {
 
 func (t *txn) String() string { return fmt.Sprintf("transaction %d of %s", t.n, t.handle) }
 
-// delivered is oracle 15, and the part of oracle 11 about readers: who reads to the end is given every committed record, and so
-// all of a transaction. (Once, and by rising offsets: oracle 2.)
+// delivered is oracle 15, and the part of oracle 11 about readers. Who reads to the end is given
+// every committed record, and so all of a transaction. (Once, and by rising offsets: oracle 2.)
 func delivered(l *ledger) []Violation {
 	var vs []Violation
 	for i := range l.events {

@@ -7,8 +7,9 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// lastStable is oracle 14: a replica's last stable offset is that of some beginning of the final log, it never falls, and it passes
-// transactions that have ended within the bound that the history names.
+// lastStable is oracle 14. A replica's last stable offset is that of some beginning of the final
+// log, and never falls. It passes transactions that have ended within the bound that the history
+// names.
 func lastStable(l *ledger) []Violation {
 	var vs []Violation
 	said := map[replica]*statement{}

@@ -8,8 +8,8 @@ import (
 	h "lockstep/compat/internal/history"
 )
 
-// logged is the final log of partition 0, one batch a word: 1a is record a of a transaction of producer 1, 1+ and 1- are how it
-// ends, and a alone is of none.
+// logged is the final log of partition 0, one batch a word. 1a is record a of a transaction of
+// producer 1, and 1+ and 1- are how it ends. a alone is of none.
 func logged(words string) []h.Event {
 	all := strings.Fields(words)
 	out := []h.Event{ranged("raw", 1, int64(len(all)))}

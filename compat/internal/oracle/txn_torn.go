@@ -8,8 +8,9 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// torn is the part of oracle 11 about logs: of a transaction either everything is committed, in all partitions, or nothing; and as
-// its client was told. A transaction that its client never ended, or whose end was not answered, may have either outcome.
+// torn is the part of oracle 11 about logs. Of a transaction either everything is committed, in all
+// partitions, or nothing. It is as its client was told. A transaction that its client never ended,
+// or whose end was not answered, may have either outcome.
 func torn(l *ledger) []Violation {
 	var vs []Violation
 	for _, t := range l.txns {

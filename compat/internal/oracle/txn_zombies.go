@@ -2,8 +2,9 @@ package oracle
 
 import "lockstep/compat/internal/history"
 
-// zombies is oracle 13: once a producer's successor, of the same transactional id, was told that it is in its place, nothing that the
-// old one sends is committed any more, nor is a transaction that it is told to commit.
+// zombies is oracle 13. A producer's successor, of the same transactional id, is told that it is in
+// its place. From then on, nothing that the old one sends is committed, nor is a transaction that
+// it is told to commit.
 func zombies(l *ledger) []Violation {
 	replaced := map[string]*history.Event{} // handle → its successor's TxnReady
 	now := map[string]string{}              // transactional id → handle

@@ -8,10 +8,10 @@ import (
 	"lockstep/compat/internal/history"
 )
 
-// Violation is one thing that must not be, with what a reader of the report needs to look into it: where (Topic,
-// Partition, Offset, To), who saw it on which replica and when (Handle, Node, At), what was there and what should have
-// been (Expected, Actual), and who had been told that it is stored (AckedBy, AckedN, AckedAt). What is unknown or does
-// not apply is zero.
+// Violation is one thing that must not be, with what a reader of the report needs to look into it.
+// Topic, Partition, Offset and To say where. Handle, Node and At say who saw it, on which replica
+// and when. Expected and Actual are what should have been there and what was. AckedBy, AckedN and
+// AckedAt say who had been told that it is stored. What is unknown or does not apply is zero.
 type Violation struct {
 	Oracle    int    `json:"oracle"` // 1..16, the suite's numbering
 	Rule      string `json:"rule"`   // a short stable name: lost, undelivered, differs, phantom, …
@@ -117,8 +117,8 @@ func (v Violation) Always() bool {
 	return false
 }
 
-// Late tells whether the violation only says that something took too long, or that a reader had not got to the end of what the
-// replicas have.
+// Late tells whether the violation only says that something took too long. It may also say that a
+// reader had not got to the end of what the replicas have.
 func (v Violation) Late() bool {
 	return v.Oracle == 7 || (v.Oracle == 8 || v.Oracle == 15) && v.Rule == undelivered || v.Oracle == 14 && v.Rule == heldUp
 }

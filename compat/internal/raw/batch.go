@@ -14,9 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A record batch (magic 2), big-endian: baseOffset 0–7, batchLength 8–11 (from byte 12 on), partitionLeaderEpoch
-// 12–15, magic 16, crc 17–20, attributes 21–22, lastOffsetDelta 23–26, … producerId 43–50, … records from 61. The CRC-32C covers
-// byte 21 to the end.
+// A record batch (magic 2), big-endian, begins with baseOffset 0–7, batchLength 8–11 (from byte 12
+// on), partitionLeaderEpoch 12–15 and magic 16. Then come crc 17–20, attributes 21–22,
+// lastOffsetDelta 23–26, … producerId 43–50, … records from 61. The CRC-32C covers byte 21 to the
+// end.
 const (
 	lengthAt     = 8
 	epochAt      = 12
@@ -66,7 +67,7 @@ func look(b []byte) history.RawBatch {
 		Attributes:  int16(binary.BigEndian.Uint16(b[attributesAt:])),
 		CRC:         binary.BigEndian.Uint32(b[crcAt:]),
 		Computed:    crc32.Checksum(b[attributesAt:], castagnoli),
-		Body:        history.Of(bytes.Clone(b[bodyAt:])),
+		Body:        history.Copy(b[bodyAt:]),
 	}
 	if looked.Attributes&transactional != 0 {
 		looked.Producer = int64(binary.BigEndian.Uint64(b[producerAt:]))

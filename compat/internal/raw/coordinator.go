@@ -32,8 +32,27 @@ func (c *Conn) coordinator(ctx context.Context, of string, kind int8) (int, erro
 	return int(resp.NodeID), nil
 }
 
-// GroupOffsets asks this broker, which must be the group's coordinator where the target insists on that, for the offsets that a
-// group has committed in the first partitions of a topic. Partitions without one are left out.
+// TransactionState asks this broker, which must coordinate the transactional id and be ready to, what the id's transaction is doing.
+func (c *Conn) TransactionState(ctx context.Context, id string) (string, error) {
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	req.TransactionalIDs = []string{id}
+	r, err := c.Do(ctx, req, 0)
+	if err != nil {
+		return "", err
+	}
+	all := r.(*kmsg.DescribeTransactionsResponse).TransactionStates
+	if len(all) != 1 {
+		return "", fmt.Errorf("transaction of %s: %d answers", id, len(all))
+	}
+	if err := kerr.ErrorForCode(all[0].ErrorCode); err != nil {
+		return "", fmt.Errorf("transaction of %s: %w", id, err)
+	}
+	return all[0].State, nil
+}
+
+// GroupOffsets asks this broker for the offsets that a group has committed in the first partitions
+// of a topic. Where the target insists on that, the broker must be the group's coordinator.
+// Partitions without one are left out.
 func (c *Conn) GroupOffsets(ctx context.Context, group, topic string, partitions int32) (map[int32]int64, error) {
 	return c.groupOffsets(ctx, group, topic, partitions, false)
 }

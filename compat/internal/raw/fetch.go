@@ -66,8 +66,8 @@ type Endpoint struct {
 	Addr string // host:port
 }
 
-// Fetch asks once. A partition's error code is in the answer; the error tells of the connection, of the response as a
-// whole, or of batches that cannot be looked at.
+// Fetch asks once. A partition's error code is in the answer. The error tells of the connection, of
+// the response as a whole, or of batches that cannot be looked at.
 func (c *Conn) Fetch(ctx context.Context, f Fetch) (*Answer, error) {
 	atMost := f.Version
 	if atMost == 0 {
@@ -84,6 +84,11 @@ func (c *Conn) Fetch(ctx context.Context, f Fetch) (*Answer, error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, fmt.Errorf("fetch: %w", err)
 	}
+	throttle := time.Duration(resp.ThrottleMillis) * time.Millisecond
+	if len(resp.Topics) == 0 && throttle > 0 { // Kafka says no more to who is above a quota
+		return &Answer{HighWatermark: -1, LastStable: -1, LogStart: -1, Preferred: -1, CurrentLeader: Leader{-1, -1}, Throttle: throttle, Took: took,
+			Version: req.Version, Body: &kmsg.FetchResponseTopicPartition{}}, nil
+	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, fmt.Errorf("fetch: asked for one partition, got %d topics", len(resp.Topics))
 	}
@@ -91,7 +96,7 @@ func (c *Conn) Fetch(ctx context.Context, f Fetch) (*Answer, error) {
 	a := &Answer{
 		Error: kerr.ErrorForCode(p.ErrorCode), HighWatermark: p.HighWatermark, LastStable: p.LastStableOffset, LogStart: p.LogStartOffset,
 		Preferred: int(p.PreferredReadReplica), CurrentLeader: Leader{int(p.CurrentLeader.LeaderID), p.CurrentLeader.LeaderEpoch},
-		Throttle: time.Duration(resp.ThrottleMillis) * time.Millisecond, Took: took, Version: req.Version, Body: p,
+		Throttle: throttle, Took: took, Version: req.Version, Body: p,
 	}
 	for _, b := range resp.Brokers {
 		a.Endpoints = append(a.Endpoints, Endpoint{int(b.NodeID), net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))})
@@ -135,9 +140,9 @@ func (f Fetch) request() *kmsg.FetchRequest {
 // Range is what one replica's log holds of a range of offsets.
 type Range struct {
 	Batches []history.RawBatch
-	Records []Stored
-	Bytes   int64   // of whole batches
-	Last    *Answer // the last one; nil where none came
+	Records []Stored // FetchRange only
+	Bytes   int64    // of whole batches
+	Last    *Answer  // the last one; nil where none came
 }
 
 // Stored is a record as decoded from a raw batch.
@@ -150,6 +155,15 @@ type Stored struct {
 // FetchRange reads offsets [from, to) at addr, in whole batches, until it has them all or ctx ends. An error code of the
 // partition is an error, with what was read so far.
 func FetchRange(ctx context.Context, addr, topic string, partition int32, from, to int64) (Range, error) {
+	return fetchRange(ctx, addr, topic, partition, from, to, true)
+}
+
+// FetchBatches is FetchRange without the records in the batches. Where the batches equal others, so do they.
+func FetchBatches(ctx context.Context, addr, topic string, partition int32, from, to int64) (Range, error) {
+	return fetchRange(ctx, addr, topic, partition, from, to, false)
+}
+
+func fetchRange(ctx context.Context, addr, topic string, partition int32, from, to int64, decoded bool) (Range, error) {
 	var out Range
 	c, err := Dial(ctx, addr)
 	if err != nil {
@@ -175,13 +189,15 @@ func FetchRange(ctx context.Context, addr, topic string, partition int32, from, 
 			out.Bytes += int64(b.Length)
 			out.Batches = append(out.Batches, b)
 		}
-		stored, err := Decode(topic, a, next)
-		if err != nil {
-			return out, err
-		}
-		for _, r := range stored {
-			if r.Offset < to {
-				out.Records = append(out.Records, r)
+		if decoded {
+			stored, err := Decode(topic, a, next)
+			if err != nil {
+				return out, err
+			}
+			for _, r := range stored {
+				if r.Offset < to {
+					out.Records = append(out.Records, r)
+				}
 			}
 		}
 		if n := len(a.Batches); n > 0 {

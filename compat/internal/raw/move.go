@@ -42,11 +42,18 @@ func (c *Conn) Reassign(ctx context.Context, topic string, partition int32, repl
 // ElectPreferred has a partition's preferred replica, the first, elected as its leader (KIP-460). That it leads already is no
 // error.
 func (c *Conn) ElectPreferred(ctx context.Context, topic string, partition int32) error {
-	req := kmsg.NewPtrElectLeadersRequest()
-	req.TimeoutMillis, req.ElectionType = 10_000, 0
 	t := kmsg.NewElectLeadersRequestTopic()
 	t.Topic, t.Partitions = topic, []int32{partition}
-	req.Topics = append(req.Topics, t)
+	return c.elect(ctx, []kmsg.ElectLeadersRequestTopic{t})
+}
+
+// ElectAllPreferred is ElectPreferred of every partition.
+func (c *Conn) ElectAllPreferred(ctx context.Context) error { return c.elect(ctx, nil) }
+
+// elect elects preferred replicas; nil topics are all.
+func (c *Conn) elect(ctx context.Context, topics []kmsg.ElectLeadersRequestTopic) error {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.TimeoutMillis, req.ElectionType, req.Topics = 10_000, 0, topics
 	r, err := c.Do(ctx, req, -1)
 	if err != nil {
 		return err

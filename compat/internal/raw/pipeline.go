@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Pipeline sends all requests at once, at the versions that they carry, and only then reads the answers, which have to come
-// in the order of the requests. An answer out of order is an error.
+// Pipeline sends all requests at once, at the versions that they carry. Only then it reads the
+// answers, which have to come in the order of the requests. An answer out of order is an error.
 func (c *Conn) Pipeline(ctx context.Context, reqs ...kmsg.Request) ([]kmsg.Response, error) {
 	if err := c.c.SetDeadline(time.Time{}); err != nil {
 		return nil, err

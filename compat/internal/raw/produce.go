@@ -32,6 +32,7 @@ type Produced struct {
 	LogAppendTime int64
 	LogStart      int64
 	CurrentLeader Leader // KIP-951
+	Throttle      time.Duration
 	Took          time.Duration
 }
 
@@ -67,6 +68,7 @@ func (c *Conn) Produce(ctx context.Context, p Produce) (*Produced, error) {
 		return nil, fmt.Errorf("produce: sent one partition, got %d topics back", len(resp.Topics))
 	}
 	got := resp.Topics[0].Partitions[0]
+	out.Throttle = time.Duration(resp.ThrottleMillis) * time.Millisecond
 	out.Error, out.BaseOffset, out.LogAppendTime, out.LogStart = kerr.ErrorForCode(got.ErrorCode), got.BaseOffset, got.LogAppendTime, got.LogStartOffset
 	out.CurrentLeader = Leader{int(got.CurrentLeader.LeaderID), got.CurrentLeader.LeaderEpoch}
 	if got.ErrorMessage != nil {

@@ -42,8 +42,8 @@ func (l Limits) apply(r *Record) {
 	}
 }
 
-// NearLimit is the length in bytes of the value of the one large record: as large as every client's and the
-// broker's default limit of 1 MiB lets through with the framing around it.
+// NearLimit is the length in bytes of the value of the one large record. With the framing around
+// it, every client's and the broker's default limit of 1 MiB just lets it through.
 const NearLimit = 1_000_000
 
 // ForHistory is the record as it is kept.
@@ -110,8 +110,8 @@ func nastyHeaders(r *rand.Rand, i int) []Header {
 	return h
 }
 
-// Plain makes n records whose key and value are text without tab or line end, each different from all others
-// of any seed, and without headers. Values are 60 to 200 bytes.
+// Plain makes n records whose key and value are text without tab or line end, and without headers.
+// Each is different from all others of any seed. Values are 60 to 200 bytes.
 func Plain(seed uint64, n int, baseMS int64) []Record {
 	r := rand.New(rand.NewPCG(seed, 2))
 	out := make([]Record, n)

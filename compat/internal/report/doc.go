@@ -1,4 +1,5 @@
-// Package report is what a run leaves for people and machines: a live line for each cell and the matrix at the end
-// (terminal.go), results.json (results.go, runinfo.go) and junit.xml (junit.go). Package page makes report.html of these files, with
-// timelines by package timeline.
+// Package report is what a run leaves for people and machines. terminal.go prints a live line for
+// each cell, and the matrix at the end. results.go and runinfo.go write results.json, and junit.go
+// writes junit.xml. Package page makes report.html of these files, with timelines by package
+// timeline.
 package report

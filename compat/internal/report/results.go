@@ -66,9 +66,10 @@ type Stop struct {
 	MS     int64  `json:"ms"`
 }
 
-// Delay compares readers of the same records in one process, on the leader and on a follower, in ms from the moment they
-// were handed to the writer. Extra is how much longer they took from the follower, percentile by percentile; below 0 they came
-// earlier. Control is how much longer to a second reader of the leader: what the client and the machine add by themselves.
+// Delay compares readers of the same records in one process, on the leader and on a follower. It
+// counts ms from the moment they were handed to the writer. Extra is how much longer they took from
+// the follower, percentile by percentile; below 0 they came earlier. Control is how much longer to
+// a second reader of the leader: what the client and the machine add by themselves.
 type Delay struct {
 	Records  int64  `json:"records"`
 	Leader   Spread `json:"leader"`
@@ -77,8 +78,8 @@ type Delay struct {
 	Control  Spread `json:"control"`
 }
 
-// Scaling compares readers that all read from the leader with the same readers spread over the nodes, with each node's link to its
-// clients held to the same width.
+// Scaling compares readers that all read from the leader with the same readers spread over the
+// nodes. Each node's link to its clients is held to the same width.
 type Scaling struct {
 	LinkKBps int     `json:"link_kb_per_s"`
 	Leader   Carried `json:"on_the_leader"`

@@ -37,6 +37,8 @@ type Cell struct {
 	root string
 	in   protocol.Access
 	now  func() time.Time
+	// second: this is the cell's second try.
+	second bool
 
 	mu      sync.Mutex // guards all below
 	running []clients.Client
@@ -128,8 +130,8 @@ func (c *Cell) onlyLate(ctx context.Context) bool {
 	return !slices.ContainsFunc(c.judge(ctx), func(v oracle.Violation) bool { return !v.Late() })
 }
 
-// Again makes the cell ready for another try: its clients are ended, what must never be seen, however early a try ends, is told,
-// and the reason for the second try is noted.
+// Again makes the cell ready for another try. Its clients are ended, and the reason for the second
+// try is noted. What must never be seen, however early a try ends, is told.
 func (c *Cell) Again(why error) {
 	c.killAll()
 	for _, v := range oracle.Judge(c.H.Events()) {
@@ -150,8 +152,8 @@ func (c *Cell) killAll() {
 	}
 }
 
-// Records makes n records that the cell's client can carry, from the cell's seed and a number that tells one set
-// of a cell from another.
+// Records makes n records that the cell's client can carry, from the cell's seed and a number. The
+// number tells one set of a cell from another.
 func (c *Cell) Records(set uint64, n int, client clients.Client) []records.Record {
 	base := c.now().UnixMilli()
 	if c.Kind.Plain {

@@ -10,8 +10,9 @@ import (
 	"lockstep/compat/internal/oracle"
 )
 
-// Difference is what a target is known to do otherwise than a scenario wants. A cell that shows it, and nothing else that is
-// wrong, passes with a known difference; one that does not show it fails, for then the list is wrong.
+// Difference is what a target is known to do otherwise than a scenario wants. A cell that shows it,
+// and nothing else that is wrong, passes with a known difference. One that does not show it fails,
+// for then the list is wrong.
 type Difference struct {
 	Target   string // its name
 	Scenario string // its id

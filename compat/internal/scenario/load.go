@@ -15,8 +15,8 @@ import (
 // Load is a producer that writes at a steady rate in the background.
 type Load struct {
 	Handle string
-	// MostOpen bounds the records that wait for their fate: during a fault they must not fill the memory, and a client that was
-	// held up has to come to the end of them. Set it before Start.
+	// MostOpen bounds the records that wait for their fate. During a fault they must not fill the
+	// memory. A client that was held up has to come to the end of them. Set it before Start.
 	MostOpen int64
 
 	c      *Cell

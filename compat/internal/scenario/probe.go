@@ -8,11 +8,12 @@ import (
 	"lockstep/compat/internal/raw"
 )
 
-// Probe asks once over conn, which leads to node, and puts question, answer, batches and records into the history as the
-// session's next probe, for the oracles to judge. A session is one reader: its probes come one after the other, on
-// whatever nodes; sessions that ask at the same time need names of their own. It returns the answer with the records in
-// it from the offset asked for on. The error tells of the connection, or of an answer that makes no sense; a partition's
-// error code is in the answer.
+// Probe asks once over conn, which leads to node. It puts question, answer, batches and records
+// into the history as the session's next probe, for the oracles to judge. A session is one reader.
+// Its probes come one after the other, on whatever nodes. Sessions that ask at the same time need
+// names of their own. It returns the answer with the records in it from the offset asked for on.
+// The error tells of the connection, or of an answer that makes no sense; a partition's error code
+// is in the answer.
 func (c *Cell) Probe(ctx context.Context, session string, node int, conn *raw.Conn, f raw.Fetch) (*raw.Answer, []raw.Stored, error) {
 	return c.probe(ctx, session, node, conn, f, true)
 }
@@ -70,8 +71,9 @@ func (c *Cell) Promise(t Topic, session, what, writer string) {
 	c.H.Append(history.Event{Kind: history.Promised, Handle: session, Name: what, Writer: writer, Topic: t.Name, Partition: t.Partition})
 }
 
-// MustResume notes that a reader or a writer has to go on within a bound after each fault of that name ("": any), counted
-// from its injection (history.Fault: a quorum is left) or from its healing (history.Healed).
+// MustResume notes that a reader or a writer has to go on within a bound after each fault of that
+// name ("": any). The bound counts from its injection (history.Fault: a quorum is left) or from its
+// healing (history.Healed).
 func (c *Cell) MustResume(handle, fault string, on history.Kind, within time.Duration) {
 	c.H.Append(history.Event{Kind: history.MustResume, Handle: handle, Name: fault, On: on, Within: within.Nanoseconds()})
 }

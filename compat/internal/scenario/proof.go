@@ -66,9 +66,10 @@ type Reading struct {
 	Leader  cluster.Edge           // the leader's, over which they must not
 }
 
-// ProveFollowers shows that followers served a reading, in two ways that know nothing of each other: the brokers'
-// counters by role (looked at by the caller before anything else read), and the bytes that came down the followers'
-// proxies. The clients must have ended. What it finds goes into the result and the history.
+// ProveFollowers shows that followers served a reading, in two ways that know nothing of each
+// other. One is the brokers' counters by role, at which the caller looked before anything else
+// read. The other is the bytes that came down the followers' proxies. The clients must have ended.
+// What it finds goes into the result and the history.
 func (c *Cell) ProveFollowers(ctx context.Context, w Window, served cluster.Counts, r Reading) error {
 	can := c.Cluster.Features()
 	if !can.Counters && !can.Traffic {

@@ -12,8 +12,9 @@ import (
 	"lockstep/compat/internal/records"
 )
 
-// ReadToEnd waits until the readers have come to the end of the partition, notes what they were meant to read (all
-// from offset from on), and returns the end. The writers must have been flushed.
+// ReadToEnd waits until the readers have come to the end of the partition, and returns the end. It
+// notes what they were meant to read, which is all from offset from on. The writers must have been
+// flushed.
 func (c *Cell) ReadToEnd(ctx context.Context, t Topic, from int64, readers ...string) (int64, error) {
 	end, err := c.End(ctx, t)
 	if err != nil {
@@ -42,13 +43,18 @@ func (c *Cell) ExpectAll(t Topic, reader string, from, end int64) {
 // replicaWithin bounds how long a replica may take to give out the whole range.
 const replicaWithin = 30 * time.Second
 
-// CompareReplicas fetches [from, to) raw from every replica, over its ordinary listener and, where the target has one, its
-// local-read listener, past all proxies, and puts the batches into the history for the oracles; the records in them
-// once, from the first copy, for the batches of all copies have to be equal. It returns the bytes of the batches.
+// CompareReplicas fetches [from, to) raw from every replica, past all proxies. It asks over the
+// ordinary listener and, where the target has one, the local-read listener. It puts the batches
+// into the history for the oracles. The records in them go there once, from the first copy, for the
+// batches of all copies have to be equal. It returns the bytes of the batches.
 func (c *Cell) CompareReplicas(ctx context.Context, t Topic, from, to int64) (int64, error) {
 	var size int64
 	for i, n := range cluster.Nodes() {
-		got, err := c.copyReplica(ctx, t, n, fmt.Sprintf("raw-normal-%d", n), c.Cluster.Direct(n), from, to)
+		fetch := raw.FetchBatches
+		if i == 0 {
+			fetch = raw.FetchRange
+		}
+		got, err := c.copyReplica(ctx, t, n, fmt.Sprintf("raw-normal-%d", n), c.Cluster.Direct(n), from, to, fetch)
 		if err != nil {
 			return 0, fmt.Errorf("fetch raw from node %d: %w", n, err)
 		}
@@ -59,17 +65,20 @@ func (c *Cell) CompareReplicas(ctx context.Context, t Topic, from, to int64) (in
 		if !c.Cluster.Features().LocalListener {
 			continue
 		}
-		if _, err := c.copyReplica(ctx, t, n, fmt.Sprintf("raw-local-%d", n), c.Cluster.DirectLocal(n), from, to); err != nil {
+		if _, err := c.copyReplica(ctx, t, n, fmt.Sprintf("raw-local-%d", n), c.Cluster.DirectLocal(n), from, to, raw.FetchBatches); err != nil {
 			return 0, fmt.Errorf("fetch raw from the local-read listener of node %d: %w", n, err)
 		}
 	}
 	return size, nil
 }
 
-func (c *Cell) copyReplica(ctx context.Context, t Topic, node int, handle, addr string, from, to int64) (raw.Range, error) {
+// fetchRange is raw.FetchRange or raw.FetchBatches.
+type fetchRange = func(ctx context.Context, addr, topic string, partition int32, from, to int64) (raw.Range, error)
+
+func (c *Cell) copyReplica(ctx context.Context, t Topic, node int, handle, addr string, from, to int64, fetch fetchRange) (raw.Range, error) {
 	ctx, cancel := context.WithTimeout(ctx, replicaWithin)
 	defer cancel()
-	got, err := raw.FetchRange(ctx, addr, t.Name, t.Partition, from, to)
+	got, err := fetch(ctx, addr, t.Name, t.Partition, from, to)
 	e := history.Event{Kind: history.RawRange, Handle: handle, Node: node, Topic: t.Name, Partition: t.Partition, Offset: from, To: to}
 	if err != nil {
 		e.Error = err.Error()
@@ -90,8 +99,9 @@ func (c *Cell) copyReplica(ctx context.Context, t Topic, node int, handle, addr 
 // mostProbed is how many batches of a copy are asked for from their middle and from their ends.
 const mostProbed = 8
 
-// probeInside asks for offsets in the middle, at the beginning and at the end of some batches of a copy, the first and the
-// last among them: each answer must begin with the batch that holds the offset, and have the copy's bytes.
+// probeInside asks for offsets in the middle, at the beginning and at the end of some batches of a
+// copy. The first and the last batch are among them. Each answer must begin with the batch that
+// holds the offset, and have the copy's bytes.
 func (c *Cell) probeInside(ctx context.Context, t Topic, node int, session, addr string, batches []history.RawBatch) error {
 	conn, err := raw.Dial(ctx, addr)
 	if err != nil {
@@ -126,8 +136,8 @@ func (c *Cell) noteCopy(t Topic, handle string, node int, from, to int64, stored
 	c.H.Append(history.Event{Kind: history.Expect, Handle: handle, Node: node, Topic: t.Name, Partition: t.Partition, Offset: from, To: to})
 }
 
-// ProduceRaw has the suite itself produce one batch in each codec, straight to the leader, and notes every byte: what
-// replicas store must be these bytes. It returns how many records there were.
+// ProduceRaw has the suite itself produce one batch in each codec, straight to the leader, and
+// notes every byte. Replicas must store these bytes. It returns how many records there were.
 func (c *Cell) ProduceRaw(ctx context.Context, t Topic, perBatch int) (int, error) {
 	conn, err := raw.Dial(ctx, c.Cluster.Direct(t.Leader))
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"time"
 
 	"lockstep/compat/drivers/protocol"
@@ -17,6 +18,7 @@ import (
 	"lockstep/compat/internal/history"
 	"lockstep/compat/internal/oracle"
 	"lockstep/compat/internal/report"
+	"lockstep/compat/internal/report/timeline"
 )
 
 // Suite runs cells on one cluster.
@@ -30,6 +32,8 @@ type Suite struct {
 	Seed    uint64
 	Term    *report.Terminal
 	Results *report.Results
+	// Digests takes what the report draws of each cell; nil: nobody wants it.
+	Digests *timeline.Cells
 	Now     func() time.Time
 	// Again is the command line that repeats a cell, with %s for scenario and client.
 	Again string
@@ -37,11 +41,19 @@ type Suite struct {
 	Differences Differences
 	// Patient gives cells in which things only took too long a second try: for machines that are busy at times.
 	Patient bool
+	// Later keeps cells for a second try that RunLater gives them; nil: they get it at once. It is for suites with others beside them,
+	// which may be why a cell was too late.
+	Later *Later
+
+	broken bool // the cluster could not be made whole after the last cells
 }
 
 // Run runs a scenario with some clients and returns their results in the same order. Cells are run one after the
 // other, unless the scenario runs them all at once.
 func (s *Suite) Run(ctx context.Context, sc *Scenario, kinds []clients.Kind) []report.Cell {
+	if why := context.Cause(ctx); why != nil {
+		return s.notBegun(sc, kinds, why)
+	}
 	if sc.RunAll != nil {
 		return s.run(ctx, sc, kinds, fmt.Sprintf("%d clients at once", len(kinds)), sc.RunAll)
 	}
@@ -52,15 +64,24 @@ func (s *Suite) Run(ctx context.Context, sc *Scenario, kinds []clients.Kind) []r
 	return out
 }
 
-// run runs cells at the same time. Those that deserve it are given a second try, on a cluster made whole.
+// run runs cells at the same time.
 func (s *Suite) run(ctx context.Context, sc *Scenario, kinds []clients.Kind, who string, do func(context.Context, []*Cell) error) []report.Cell {
-	start := s.Now()
-	s.Term.Started(sc.ID, who, sc.Title)
-	var all, able []*Cell
+	var cells []*Cell
 	for _, k := range kinds {
-		c := s.cell(sc, k)
-		all = append(all, c)
-		err := s.ready(ctx, c)
+		cells = append(cells, s.cell(sc, k))
+	}
+	return s.runCells(ctx, together{sc: sc, who: who, do: do, cells: cells})
+}
+
+// runCells runs cells, and returns the results of those that have one. Those that deserve it are given a second try, on a cluster made
+// whole: at once, or when nothing else runs.
+func (s *Suite) runCells(ctx context.Context, g together) []report.Cell {
+	start, all := s.Now(), g.cells
+	s.Term.Started(g.sc.ID, g.who, g.sc.Title)
+	var able []*Cell
+	whole := sync.OnceValue(func() error { return s.whole(ctx) })
+	for _, c := range all {
+		err := s.ready(ctx, c, whole)
 		c.Fail(err)
 		if err == nil {
 			able = append(able, c)
@@ -68,47 +89,40 @@ func (s *Suite) run(ctx context.Context, sc *Scenario, kinds []clients.Kind, who
 	}
 	if len(able) > 0 {
 		stop := s.Watch(ctx, able...)
-		s.try(ctx, sc, able, do)
+		s.try(ctx, g, able)
 		if again := s.undecided(ctx, able); len(again) > 0 && ctx.Err() == nil {
 			for _, c := range again {
 				c.Again(c.forgive())
 			}
-			s.restore(ctx, true)
-			s.try(ctx, sc, again, do)
+			again = slices.DeleteFunc(again, (*Cell).Failed) // after all
+			switch {
+			case len(again) == 0:
+			case s.Later != nil:
+				s.Later.add(g, again)
+				all = slices.DeleteFunc(slices.Clone(all), func(c *Cell) bool { return slices.Contains(again, c) })
+			default:
+				s.tryAgain(ctx, g, again)
+			}
 		}
 		stop()
 	}
 	var out []report.Cell
-	died := s.Cluster.Died()
 	for _, c := range all {
-		c.Fail(died)
+		c.cutShort(ctx)
 		out = append(out, s.Finish(ctx, c, start))
 	}
-	s.restore(ctx, sc.Faults || slices.ContainsFunc(all, (*Cell).Failed))
+	_ = s.restore(ctx, g.sc.Faults || len(all) < len(g.cells) || slices.ContainsFunc(all, (*Cell).Failed)) // it says so, and the next cell will
 	return out
 }
 
 // try runs cells once; an error is a complaint about each.
-func (s *Suite) try(ctx context.Context, sc *Scenario, cells []*Cell, do func(context.Context, []*Cell) error) {
-	err := s.guard(ctx, sc, func(ctx context.Context) error { return do(ctx, cells) })
+func (s *Suite) try(ctx context.Context, g together, cells []*Cell) {
+	err := s.guard(ctx, g.sc, func(ctx context.Context) error { return g.do(ctx, cells) })
+	died := s.Cluster.Died()
 	for _, c := range cells {
 		c.Fail(err)
+		c.Fail(died)
 	}
-}
-
-// undecided are the cells that deserve a second try: those that showed nothing and, in a patient suite, those in which things
-// only took too long. There are none when another cell has failed for good.
-func (s *Suite) undecided(ctx context.Context, cells []*Cell) []*Cell {
-	var out []*Cell
-	for _, c := range cells {
-		switch status, _ := verdict(c.complaints(), 1); {
-		case status == report.Unknown, status == report.Fail && s.Patient && c.onlyLate(ctx):
-			out = append(out, c)
-		case status == report.Fail:
-			return nil
-		}
-	}
-	return out
 }
 
 // Cell makes a cell outside of Run, for whoever decides by himself when it begins and what it does. Finish ends it.
@@ -126,8 +140,8 @@ func (s *Suite) cell(sc *Scenario, k clients.Kind) *Cell {
 	}
 }
 
-// ready says why a cell cannot begin.
-func (s *Suite) ready(ctx context.Context, c *Cell) error {
+// ready says why a cell cannot begin; whole does of all that begin at the same time.
+func (s *Suite) ready(ctx context.Context, c *Cell, whole func() error) error {
 	if c.Scenario.Transactions {
 		if err := transactional(ctx, s.Cluster); isSkip(err) {
 			return err
@@ -146,12 +160,20 @@ func (s *Suite) ready(ctx context.Context, c *Cell) error {
 		return Skipf("%s says its nonce twice when it logs in (librdkafka before 2.6.1), which Apache Kafka refuses", c.Kind.Name)
 	}
 	c.Fail(s.Cluster.Died()) // since the last cell's end
-	if err := s.Cluster.Healthy(ctx); err != nil {
-		if err := s.Cluster.Restore(ctx); err != nil {
-			return fmt.Errorf("the cluster was not well before the cell: %w", err)
-		}
+	if err := whole(); err != nil {
+		return fmt.Errorf("the cluster was not well before the cell: %w", err)
 	}
 	return os.MkdirAll(c.Dir, 0o755)
+}
+
+// whole makes the cluster whole if it is not, or if that did not come off after the last cells.
+func (s *Suite) whole(ctx context.Context) error {
+	if !s.broken && s.Cluster.Healthy(ctx) == nil {
+		return nil
+	}
+	err := s.Cluster.Restore(ctx)
+	s.broken = err != nil
+	return err
 }
 
 // guard bounds a run in time and turns a panic into an error.
@@ -166,14 +188,17 @@ func (s *Suite) guard(ctx context.Context, sc *Scenario, run func(context.Contex
 	return run(ctx)
 }
 
-// restore makes the cluster whole after a cell that may have broken it; what goes wrong shows at the next cell.
-func (s *Suite) restore(ctx context.Context, needed bool) {
+// restore makes the cluster whole after a cell that may have broken it. If that does not come off, the next cell tries it again.
+func (s *Suite) restore(ctx context.Context, needed bool) error {
 	if !needed || ctx.Err() != nil {
-		return
+		return nil
 	}
-	if err := s.Cluster.Restore(ctx); err != nil {
+	err := s.Cluster.Restore(ctx)
+	s.broken = err != nil
+	if err != nil {
 		s.Term.Printf("         the cluster could not be made whole: %v", err)
 	}
+	return err
 }
 
 // mostShown is how many violations are told in a cell's reason; the history has them all.
@@ -182,7 +207,7 @@ const mostShown = 5
 // Finish ends the cell's clients, judges its history, and writes its line.
 func (s *Suite) Finish(ctx context.Context, c *Cell, start time.Time) report.Cell {
 	c.killAll()
-	vs := c.judge(ctx)
+	vs := c.certain(ctx, c.judge(ctx))
 	events := c.H.Events()
 	r := c.Result
 	r.Seconds = s.Now().Sub(start).Seconds()
@@ -201,6 +226,9 @@ func (s *Suite) Finish(ctx context.Context, c *Cell, start time.Time) report.Cel
 	if r.Status == report.Fail || r.Status == report.Unknown {
 		s.keepStates(c)
 		r.Reason += "\nlogs: " + c.Dir + "\nagain: " + r.Reproduce
+	}
+	if s.Digests != nil {
+		s.Digests.Add(c.H.Name(), c.H.Events(), r.Status == report.Fail || r.Status == report.Unknown)
 	}
 	c.H.Drop()
 	s.Log.Flush()

@@ -77,9 +77,10 @@ func (c *Cell) Now(ctx context.Context, t Topic) (now Topic, err error) {
 	return now, err
 }
 
-// UnlessMoved turns an error into "shows nothing" when the partition's leader is not where it was when the cell chose
-// whom to read from: then who served what proves nothing, for good or bad. (Elections without a fault are worth a look of
-// their own: the history has every replica's role over time.)
+// UnlessMoved turns an error into "shows nothing" when the partition's leader is not where it was
+// when the cell chose whom to read from. Then who served what proves nothing, for good or bad.
+// (Elections without a fault are worth a look of their own: the history has every replica's role
+// over time.)
 func (c *Cell) UnlessMoved(ctx context.Context, t Topic, err error) error {
 	if err == nil {
 		return nil
@@ -103,7 +104,7 @@ func (c *Cell) Newest(ctx context.Context, t Topic) Topic {
 	return t
 }
 
-// Unmoved shows nothing if the partition's leader is not where it was, or was elected anew: what happened since leaves no
+// Unmoved shows nothing if the partition's leader is not where it was, or was elected again: what happened since leaves no
 // reason for an election. It is tried again once, for a busy machine may keep a leader's heartbeats back; who has one each
 // time fails.
 func (c *Cell) Unmoved(ctx context.Context, t Topic) error {

@@ -16,8 +16,13 @@ import (
 // transactionAPIs are what a client needs for transactions of either protocol.
 var transactionAPIs = []kmsg.Key{kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit}
 
+// versionsWithin bounds the question which APIs there are.
+const versionsWithin = 10 * time.Second
+
 // transactional asks the brokers what they can do. The error is a skip where that are no transactions.
 func transactional(ctx context.Context, c *cluster.Cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, versionsWithin)
+	defer cancel()
 	conn, err := raw.Dial(ctx, c.Direct(cluster.Nodes()[0]))
 	if err != nil {
 		return err
@@ -116,8 +121,8 @@ func (c *Cell) askCommitted(ctx context.Context, conn *raw.Conn, at history.Even
 	return next, nil
 }
 
-// AwaitStable waits until every node says that no transaction holds anything up in the topic's partitions, whose writers have
-// ended, and returns the ends of their logs.
+// AwaitStable waits until every node says that no transaction holds anything up in the topic's
+// partitions, whose writers have ended. It returns the ends of their logs.
 func (c *Cell) AwaitStable(ctx context.Context, t Topic, partitions int32) ([]int64, error) {
 	ends := make([]int64, partitions)
 	for p := range partitions {

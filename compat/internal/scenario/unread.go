@@ -7,14 +7,15 @@ import (
 
 	"lockstep/compat/internal/cluster"
 	"lockstep/compat/internal/oracle"
+	"lockstep/compat/internal/raw"
 )
 
 // copyWithin bounds how long a failed cell may take to copy what its readers missed.
 const copyWithin = 20 * time.Second
 
-// judge applies the oracles to the cell's history. Where a reader missed records of a partition that the scenario did not
-// come to copy, it is copied now, so that the verdict can tell lost records from undelivered ones. The cell's clients must
-// have ended.
+// judge applies the oracles to the cell's history. Where a reader missed records of a partition
+// that the scenario did not come to copy, it is copied now. So the verdict can tell lost records
+// from undelivered ones. The cell's clients must have ended.
 func (c *Cell) judge(ctx context.Context) []oracle.Violation {
 	vs := oracle.Judge(c.H.Events())
 	copied := map[replicaKey]bool{}
@@ -43,6 +44,6 @@ func (c *Cell) copyUnread(ctx context.Context, t Topic) {
 	}
 	for _, n := range cluster.Nodes() {
 		// An error is in the history: the oracles then say which replicas they know.
-		_, _ = c.copyReplica(ctx, t, n, fmt.Sprintf("raw-unread-%d", n), c.Cluster.Direct(n), 0, end)
+		_, _ = c.copyReplica(ctx, t, n, fmt.Sprintf("raw-unread-%d", n), c.Cluster.Direct(n), 0, end, raw.FetchBatches)
 	}
 }

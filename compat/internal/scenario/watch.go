@@ -12,8 +12,9 @@ import (
 // watchEvery is how often replicas are looked at while a cell runs.
 const watchEvery = 250 * time.Millisecond
 
-// watcher puts the state of the replicas of the cells' topics into their histories whenever it has changed: for the
-// timeline, for the worst lag, and for the oracle that wants high watermarks and epochs to rise only.
+// watcher puts the state of the replicas of the cells' topics into their histories whenever it has
+// changed. They are for the timeline, for the worst lag, and for the oracle that wants high
+// watermarks and epochs to rise only.
 type watcher struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -57,8 +58,9 @@ func (w *watcher) stop() {
 	w.wg.Wait()
 }
 
-// look asks one node. A shard is believed when it has an epoch (without one it has yet to read its log, and its numbers grow
-// from nothing), and a leader only when it is ready: before, it does not know how much of its log is committed.
+// look asks one node. A shard is believed when it has an epoch. Without one it has yet to read its
+// log, and its numbers grow from nothing. A leader is believed only when it is ready. Before, it
+// does not know how much of its log is committed.
 func (w *watcher) look(ctx context.Context, c *cluster.Cluster, node int, cells []*Cell) {
 	ctx, cancel := context.WithTimeout(ctx, watchEvery)
 	defer cancel()

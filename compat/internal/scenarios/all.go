@@ -11,7 +11,7 @@ func IDs() []string {
 	return ids
 }
 
-// All are the scenarios in the order in which they run: the quiet ones first.
+// All are the scenarios in the order in which one cluster runs them: the quiet ones first.
 func All() []*scenario.Scenario {
 	return []*scenario.Scenario{
 		followerCommitted(), followerUncommitted(), leaderOnly(), commitWait(), preferredReplica(), cutOffPreferred(),
@@ -22,9 +22,10 @@ func All() []*scenario.Scenario {
 		linearizable(), hopping(), overwritten(), wiped(), newLeaderBarrier(), protocolTraps(), belowTheLog(),
 		allKilled(), restartedAlone(), lagging(), manyPartitions(), anyLinkCut(), randomLinksCut(), madeAgain(),
 		transactions(), transactionLoop(), replacedProducers(), committedFromFollowers(), lateCommit(), abortedByOperator(), lateOffsets(),
-		transactionsUnderFaults(),
-		committedOffsets(), groupMembers(), upgraded(),
-		compacted(), quietTopics(), fullDisk(),
-		wrongPassword(), rightTaken(), renewed(), sameAnswers(), closedUnderLoad(),
+		latePartitions(), lateCommitMoved(),
+		transactionsUnderFaults(), transactionsUnderNodeFaults(), transactionsUnderLinkFaults(), transactionsRestored(), transactionsOnFullDisks(),
+		committedOffsets(), groupMembers(), upgraded(), transactionsSwitchOn(), movedOver(),
+		compacted(), quietTopics(), fullDisk(), damagedFiles(),
+		wrongPassword(), rightTaken(), renewed(), sameAnswers(), closedUnderLoad(), quotas(),
 	}
 }

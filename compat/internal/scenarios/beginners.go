@@ -40,8 +40,8 @@ func (b *beginners) first(ctx context.Context, node int) error {
 	return nil
 }
 
-// begin has every member start two new producers, which know one node only: one for a topic that is not there yet, and one for
-// a topic that is. It returns when they have written.
+// begin has every member start two new producers, which know one node only. One is for a topic that
+// is not there yet, and one for a topic that is. It returns when they have written.
 func (v *vigil) begin(ctx context.Context, fault string, node int) {
 	v.each(func(m *member) error {
 		b := v.beginners[m]

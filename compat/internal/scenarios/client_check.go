@@ -48,8 +48,8 @@ func clientWith(ctx context.Context, c *scenario.Cell, n int64) (*clientCheck, e
 	return x, x.send(ctx, n)
 }
 
-// clientThatRead is clientWith, and has the client read the records from a follower, which is proved by the brokers' counters, and by
-// finish once the client's connections have ended.
+// clientThatRead is clientWith, and has the client read the records from a follower. The brokers'
+// counters prove that, and so does finish once the client's connections have ended.
 func clientThatRead(ctx context.Context, c *scenario.Cell, n int64) (*clientCheck, error) {
 	x, err := clientWith(ctx, c, n)
 	if err != nil {
@@ -114,9 +114,10 @@ func (x *clientCheck) holds(ctx context.Context, n int64) error {
 	return nil
 }
 
-// nothingAt checks that the follower, cut off, gives out nothing at offset n: empty with a high watermark of n; once its lease
-// has run out it sends readers to the leader it knew, or answers with an error that names none. The local-read listener's
-// clients know no other node, and always get the first.
+// nothingAt checks that the follower, cut off, gives out nothing at offset n. Its answer is empty,
+// with a high watermark of n. Once its lease has run out it sends readers to the leader it knew, or
+// answers with an error that names none. The local-read listener's clients know no other node, and
+// always get the first.
 func (x *clientCheck) nothingAt(ctx context.Context, n int64) error {
 	for _, local := range []bool{false, true} {
 		if local && !x.c.Cluster.Features().LocalListener {
@@ -174,8 +175,9 @@ func (x *clientCheck) lag(ctx context.Context, n int64) error {
 	return fmt.Errorf("node %d, the leader, does not tell of %s-%d", x.topic.Leader, x.topic.Name, x.topic.Partition)
 }
 
-// finish has the client read to the end within the bound of a client that nobody tells of a fault, ends it, shows that what it
-// was to read from the follower came over that one's link, and compares all replicas.
+// finish has the client read to the end within the bound of a client that nobody tells of a fault,
+// and ends it. Then it shows that what it was to read from the follower came over that one's link,
+// and compares all replicas.
 func (x *clientCheck) finish(ctx context.Context, want int64) error {
 	soon, cancel := context.WithTimeout(ctx, silentBound)
 	defer cancel()

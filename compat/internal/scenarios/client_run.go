@@ -12,8 +12,8 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// clientRun is a cell whose topic has its leader where the scenario wants it, with a writer that tells what became of each
-// record and the client under test as a reader.
+// clientRun is a cell whose topic has its leader where the scenario wants it. A writer tells what
+// became of each record, and the client under test is a reader.
 type clientRun struct {
 	c      *scenario.Cell
 	topic  scenario.Topic

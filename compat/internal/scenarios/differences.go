@@ -40,9 +40,13 @@ func Differences() scenario.Differences {
 		{Target: "kafka", Scenario: "5.21", Seen: `^partition \d did not lag, but its (writer|reader)`, What: whatWaits, Why: whyWaits},
 		{Target: "kafka", Scenario: "5.21", Rare: true, Seen: `^waiting for records written later, while node \d does not hear their leader: `,
 			What: whatWaits, Why: whyWaits},
+		{Target: "kafka", Scenario: "7.1", Client: "confluent-.*", Rare: true, What: whatUnheard, Why: whyUnheard,
+			Seen: `, where nothing is broken: .*Failed to end transaction: .* in an invalid state`},
 		{Target: "kafka", Scenario: "7.6", Client: "java-3|confluent-.*", Seen: `^oracle 1[01], (open|torn): |^the client cannot abort: `, What: whatLateEnd, Why: whyLateEnd},
 		{Target: "kafka", Scenario: "7.8", Client: "java-3|confluent-.*", Seen: `^oracle 12, offset: `,
 			What: "a transaction's offsets that arrive late replace those of the next one, and the group goes back", Why: whyLateEnd},
+		{Target: "kafka", Scenario: "7.9", Seen: `^the client cannot go on: `, What: whatLateAdd, Why: whyLateAdd},
+		{Target: "kafka", Scenario: "7.10", Client: "java-3|confluent-.*", Seen: `^oracle 1[01], (open|torn): |^the client cannot abort: `, What: whatLateEnd, Why: whyLateEnd},
 		{Target: "kafka", Scenario: "7.7", Seen: `^oracle 11, torn: `,
 			What: "an operator who aborts a transaction in one partition tears it: the client commits the rest",
 			Why:  "KIP-664: WriteTxnMarkers writes into that partition alone, and the coordinator does not hear of it"},
@@ -62,9 +66,9 @@ func Differences() scenario.Differences {
 			Seen: `^the (writer|reader), .* stood still for .*; expected 2s at most|^a new producer for .*; expected 2s at most|^a new producer for .* did not get through: `})
 	}
 	// Where the follower is dead for longer than a client takes to ask who is there.
-	for _, id := range []string{"5.2", "5.4", "5.6", "5.12", "5.14", "5.18", "5.19"} {
+	for _, id := range []string{"5.2", "5.4", "5.6", "5.12", "5.14", "5.18", "5.19", "9.1", "10.5"} {
 		out = append(out, scenario.Difference{Target: "kafka", Scenario: id, Client: "kafka-python-3", Rare: true, What: whatStranded, Why: whyStranded,
-			Seen: `^no progress of the reader |^the reader does not go on after .* was healed: |^waiting for (offset \d+ of compat-.*|everything below offset \d+) \(reader,|^oracle 8, undelivered: .* \(reader\)|^oracle 7, .*the reader`})
+			Seen: `^no progress of the reader |^the reader does not go on after .* was healed: |^waiting for (offset \d+( of compat-.*)?|everything below offset \d+) \(reader,|^driver kafka-python-3 did not exit |^oracle 8, undelivered: .* \(reader\)|^oracle 7, .*the reader`})
 	}
 	return out
 }
@@ -73,7 +77,7 @@ func Differences() scenario.Differences {
 const (
 	whatAbove = "an answer that is made while the high watermark moves names the older one, below records that it has"
 	whyAbove  = "a broker takes the high watermark for the answer, and then reads the log up to what it is by then"
-	whatFell  = "a replica's high watermark falls when it is started again, becomes the leader, or follows a new one that knows less, until that hears what is committed"
+	whatFell  = "a replica's high watermark falls when it is started again, becomes the leader, or follows a new one that knows less. It rises again when the leader hears what is committed"
 	whyFell   = "it is written down every 5 s (replica.high.watermark.checkpoint.interval.ms), and a new leader waits for its followers' fetches to raise it: KIP-207"
 
 	whatBehind = "a replica that is behind answers OFFSET_OUT_OF_RANGE to a session that another replica has given more"
@@ -85,7 +89,7 @@ const (
 	whatSent = "the leader sends readers back to a follower that they cannot reach, for as long as it hears that follower itself"
 	whySent  = "KIP-392: the replica selector knows racks and what is in sync, and nothing of who came back empty-handed"
 
-	whatKept = "a leader that is cut off from its peers, or frozen, keeps writers waiting until their requests time out, some for more than a minute"
+	whatKept = "writers wait until their requests time out when a leader is cut off from its peers, or frozen. Some wait for more than a minute"
 	whyKept  = "KRaft: a broker does not step down when it hears no controller; it takes records that it cannot commit, and names itself to whoever asks it for metadata"
 
 	whatWaits = "nothing is committed in the partitions that a cut-off follower follows, for half a minute"
@@ -94,14 +98,20 @@ const (
 	whatCut = "with one link between two brokers cut, writers stand still, and readers with them; new producers wait or give up"
 	whyCut  = "brokers and controllers talk over their own links only, and until a broker that cannot fetch falls out of sync acks=all waits for it"
 
-	whatHeld = "readers stay with a leader that is cut off from its peers, and get nothing until their next metadata refresh, unless it had sent them away"
+	whatHeld = "readers stay with a leader that is cut off from its peers, unless it had sent them away. They get nothing until their next metadata refresh"
 	whyHeld  = "KRaft: as with writers; a new leader sends nobody to a follower (KIP-392) before that has fetched from it, and answers that there is nothing new"
 
-	whatLate = "a follower hears what is committed with the answer to its next fetch, which the leader holds until there are records or half a second is over"
+	whatLate = "a follower hears what is committed with the answer to its next fetch. The leader holds that until there are records, or half a second is over"
 	whyLate  = "KAFKA-9952: leaders no longer answer as soon as the high watermark moves; replica.fetch.wait.max.ms bounds the delay"
 
 	whatLateEnd = "a request to commit that arrives late commits the next transaction, also against the client's will"
 	whyLateEnd  = "KIP-890: in protocol 1 transactions of a producer share their epoch, so that coordinators cannot tell which one a request is about"
+
+	whatLateAdd = "a late request to add a partition begins a transaction that the client does not know of. When its time is over, the client is replaced"
+	whyLateAdd  = "KIP-890: in protocol 1 transactions of a producer share their epoch; the coordinator aborts what is open for too long, and raises it"
+
+	whatUnheard = "a producer of librdkafka that aborts soon after a commit may end for good"
+	whyUnheard  = "a commit is answered before its markers are written, and until then the next transaction's partitions are refused; librdkafka still asks to abort that, of which the coordinator has not heard"
 
 	whatStranded = "kafka-python 3 reads nothing until its next metadata refresh (5 minutes) once its follower died and came back"
 	whyStranded  = "metadata leaves dead brokers out; the leader sends the consumer to one that its metadata lacks, and kafka-python 3.0 asks the leader again instead of asking for newer metadata"

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"lockstep/compat/internal/report"
 	"lockstep/compat/internal/scenario"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -147,6 +149,17 @@ func TestTransactionScenarios(t *testing.T) {
 		{"commits what is to be aborted", transactions(), "franz-go", nil, func(c *kfake.Cluster) {
 			always(c, kmsg.EndTxn, func(r *kmsg.EndTxnRequest) kmsg.Response { r.Commit = true; return nil })
 		}, report.Fail, "oracle 10, aborted: "},
+		{"refuses to abort, once", transactions(), "franz-go", nil, func(c *kfake.Cluster) {
+			var refused atomic.Bool
+			always(c, kmsg.EndTxn, func(r *kmsg.EndTxnRequest) kmsg.Response {
+				if r.Commit || refused.Swap(true) {
+					return nil
+				}
+				answer := r.ResponseKind().(*kmsg.EndTxnResponse)
+				answer.ErrorCode = kerr.InvalidTxnState.Code
+				return answer
+			})
+		}, report.Fail, "^[a-z-]+, where nothing is broken: .*\n?logs: "}, // and nothing else: the writer goes on
 		{"forgets a transaction's offsets", transactionLoop(), "confluent-kafka-go", nil, func(c *kfake.Cluster) {
 			always(c, kmsg.TxnOffsetCommit, forgetOffsets)
 		}, report.Fail, "oracle 12, (offset|twice): "},

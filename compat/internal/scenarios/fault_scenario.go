@@ -27,8 +27,9 @@ type faultScenario struct {
 	happen func(context.Context, *groupRun) error
 }
 
-// together makes the scenario of a fault scenario. Before and after what happens every reader goes a step forward by itself; in
-// the end everything that was acknowledged has been read, and the replicas' logs agree.
+// together makes the scenario of a fault scenario. Before and after what happens every reader goes
+// a step forward by itself. In the end everything that was acknowledged has been read, and the
+// replicas' logs agree.
 func together(o faultScenario) *scenario.Scenario {
 	return &scenario.Scenario{ID: o.id, Title: o.title, Limit: o.limit, Faults: true,
 		RunAll: func(ctx context.Context, cells []*scenario.Cell) error {

@@ -13,8 +13,9 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// groupRun is many clients on one cluster under the same faults, each with a topic of its own, a writer that never stops and
-// a reader that reads from a follower. It is how scenarios that mostly wait are run with every client at once.
+// groupRun is many clients on one cluster under the same faults. Each has a topic of its own, a
+// writer that never stops and a reader that reads from a follower. It is how scenarios that mostly
+// wait are run with every client at once.
 type groupRun struct {
 	cluster  *cluster.Cluster
 	leader   int // of everyone's partition when the group run began
@@ -46,8 +47,8 @@ type member struct {
 
 const (
 	reader = "reader"
-	// warmRecords are read by each client, one client after the other, before any fault: with nothing else going on,
-	// the brokers' counters tell who served this client.
+	// warmRecords are read by each client, one client after the other, before any fault. With
+	// nothing else going on, the brokers' counters tell who served this client.
 	warmRecords = 300
 	// loadPerSecond is what each client's writer writes in a second.
 	loadPerSecond = 100
@@ -109,8 +110,8 @@ func (p *groupRun) begin(ctx context.Context, c *scenario.Cell, configs map[stri
 	return m, err
 }
 
-// stillFollows makes sure that the leader is where it was before something is done to it or to the follower: else it would
-// be done to the other.
+// stillFollows makes sure that the leader is where it was before something is done to it or to the
+// follower. Else it would be done to the other.
 func (p *groupRun) stillFollows(ctx context.Context) error {
 	for _, m := range p.members {
 		now, err := m.c.Now(ctx, m.topic)
@@ -172,6 +173,20 @@ func (p *groupRun) read(ctx context.Context, within time.Duration, when string) 
 		}
 		return nil
 	})
+}
+
+// readsFirst has a new consumer read from a follower what was written before any fault.
+func (m *member) readsFirst(ctx context.Context, handle string, follower int) error {
+	ctx, cancel := context.WithTimeout(ctx, resumeWithin)
+	defer cancel()
+	if err := m.client.OpenConsumer(ctx, handle, m.c.FromFollower(m.topic, follower)); err != nil {
+		return err
+	}
+	m.c.H.Append(history.Event{Kind: history.Expect, Handle: handle, Topic: m.topic.Name, Partition: m.topic.Partition, To: warmRecords})
+	if err := m.c.H.Until(ctx, "the first records again", handle, func(x history.Tally) bool { return x.Next >= warmRecords }); err != nil {
+		return err
+	}
+	return m.client.CloseHandle(ctx, handle)
 }
 
 // acks waits until every writer has gone a step forward.

@@ -36,8 +36,8 @@ func (p *groupRun) during(ctx context.Context, f faults.Fault, lasts time.Durati
 	return p.fault(ctx, f.Heal)
 }
 
-// outlast is during, for faults that clients are told of, and past which every writer has another way: each goes a step
-// forward while it lasts.
+// outlast is during, for faults that clients are told of, and past which every writer has another
+// way. Each goes a step forward while it lasts.
 func (p *groupRun) outlast(ctx context.Context, f faults.Fault, lasts time.Duration) error {
 	p.mustGoOn(f, loudBound)
 	if err := p.fault(ctx, f.Inject); err != nil {
@@ -50,8 +50,9 @@ func (p *groupRun) outlast(ctx context.Context, f faults.Fault, lasts time.Durat
 	return p.fault(ctx, f.Heal)
 }
 
-// mustGoOn has the histories demand (oracle 7) that writers go on within a bound while a fault lasts that leaves a
-// quorum, and readers, at the latest, when it is healed: some wait until then for an answer over a connection that it silenced.
+// mustGoOn has the histories demand (oracle 7) that writers go on within a bound while a fault
+// lasts that leaves a quorum. Readers have to go on at the latest when it is healed. Some wait
+// until then for an answer over a connection that it silenced.
 func (p *groupRun) mustGoOn(f faults.Fault, within time.Duration) {
 	if p.bounded[f.Name] {
 		return

@@ -14,8 +14,8 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// What 5.22 and 5.23 share: links between nodes are cut, every node still reaches every other, at least through the third, and
-// nobody may stand still for long.
+// What 5.22 and 5.23 share: links between nodes are cut. Every node still reaches every other, at
+// least through the third. Nobody may stand still for long.
 
 const (
 	// mostStill is the longest that a client may stand still because of a cut link.

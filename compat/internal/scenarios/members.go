@@ -14,9 +14,10 @@ type share struct {
 	next   int64 // after the last record it was told of
 }
 
-// shares says who was given each partition while the events happened. It is an error, which says why, unless the group was settled
-// all that time: every partition had new records for one of the members and for nobody else, every member was given some, and
-// none was told of a rebalance. newer are the offsets, by partition, from which on a record is new.
+// shares says who was given each partition while the events happened. It is an error, which says
+// why, unless the group was settled all that time. Then every partition had new records for one of
+// the members and for nobody else. Every member was given some, and none was told of a rebalance.
+// newer are the offsets, by partition, from which on a record is new.
 func shares(events []history.Event, members []string, newer []int64) ([]share, error) {
 	all := make([]share, len(newer))
 	given := map[string]bool{}

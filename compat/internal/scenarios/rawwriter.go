@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// rawWriter is an idempotent writer of the suite's own, past all proxies, that writes one record after the other: what
-// became of each it finds out, whoever leads. Not for concurrent use.
+// rawWriter is an idempotent writer of the suite's own, past all proxies. It writes one record
+// after the other, and finds out what became of each, whoever leads. Not for concurrent use.
 type rawWriter struct {
 	c      *scenario.Cell
 	t      scenario.Topic

@@ -13,8 +13,9 @@ import (
 
 // How long a client may stand still because of a fault that leaves it another way.
 const (
-	// loudBound is for faults that a client is told of, by a connection that ends or by an answer: it has to ask again, and to wait
-	// until the nodes have settled it between them. (Apache Kafka's take 30 s to do without a follower that is silent.)
+	// loudBound is for faults that a client is told of, by a connection that ends or by an answer.
+	// It has to ask again, and to wait until the nodes have settled it between them. (Apache
+	// Kafka's take 30 s to do without a follower that is silent.)
 	loudBound = 45 * time.Second
 	// silentBound is the longest time after which any of them gives up a connection that has fallen silent (60 s in librdkafka),
 	// and some more.
@@ -43,8 +44,9 @@ func (p *groupRun) steps(ctx context.Context, steps ...step) error {
 	return nil
 }
 
-// backToFollower waits until the leader is where it was and all clients read from the follower. A leader keeps readers that came
-// back empty-handed from a follower to itself for up to minutes; it tells them by their connections, which are therefore broken.
+// backToFollower waits until the leader is where it was and all clients read from the follower. A
+// leader keeps readers that came back empty-handed from a follower to itself for up to minutes. It
+// tells them by their connections, so these are broken.
 func (p *groupRun) backToFollower(ctx context.Context) error {
 	if err := p.settle(ctx); err != nil {
 		return err
@@ -55,9 +57,10 @@ func (p *groupRun) backToFollower(ctx context.Context) error {
 	return p.awaitOnFollower(ctx)
 }
 
-// measure injects a fault, waits until every client has found another way and gone a step forward on it, notes for how long
-// each stood still, and heals the fault. What readers have to get was sent after the fault bit. The standstill of readers
-// that have no other way is measured from the healing.
+// measure injects a fault, waits until every client has found another way and gone a step forward
+// on it. Then it notes for how long each stood still, and heals the fault. What readers have to get
+// was sent after the fault bit. The standstill of readers that have no other way is measured from
+// the healing.
 func (p *groupRun) measure(ctx context.Context, s step) error {
 	name, f, onlyHere := s.name, s.fault, s.onlyHere
 	p.mustGoOn(f, s.bound)
@@ -126,8 +129,8 @@ func (m *member) note(what string, pause time.Duration) {
 	m.c.H.Logf("stood still, %s: %d ms", what, pause.Milliseconds())
 }
 
-// longestPause is the longest time without an event of the handle that lay at least in part between two moments, in ns
-// since 1970; what lies before from does not count.
+// longestPause is the longest time without an event of the handle that lay at least in part between
+// two moments, in ns since 1970. What lies before from does not count.
 func longestPause(events []history.Event, handle string, kind history.Kind, from, to int64) time.Duration {
 	return pauseAt(events, handle, kind, from, to).d
 }

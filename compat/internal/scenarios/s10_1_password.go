@@ -15,8 +15,9 @@ import (
 
 // 10.1: beside readers and writers, one more client of each kind tries to read with a wrong password.
 //
-// Must be seen: each is told soon that its login failed, and is given nothing; readers and writers go on, and no record of an
-// idempotent writer fails.
+// Must be seen:
+//   - each is told soon that its login failed, and is given nothing
+//   - readers and writers go on, and no record of an idempotent writer fails
 func wrongPassword() *scenario.Scenario {
 	sc := together(faultScenario{id: "10.1", title: "wrong passwords beside readers and writers", limit: 6 * time.Minute,
 		noneFails: true, can: needsLogins,

@@ -12,10 +12,12 @@ import (
 )
 
 // 10.3: under readers and writers every node gets a new certificate, in the place of the old one. Then the link over which clients
-// read is cut, so that they connect anew.
+// read is cut, so that they connect again.
 //
-// Must be seen: each node shows its new certificate within ten seconds; writers and readers go on, before and after the cut; no
-// record of an idempotent writer fails.
+// Must be seen:
+//   - each node shows its new certificate within ten seconds
+//   - writers and readers go on, before and after the cut
+//   - no record of an idempotent writer fails
 func renewed() *scenario.Scenario {
 	return together(faultScenario{id: "10.3", title: "certificates are renewed under readers and writers", limit: 6 * time.Minute, noneFails: true,
 		can: func(c *cluster.Cluster) error {

@@ -23,8 +23,10 @@ import (
 // each other, and open listeners at which clients log in. Then users get passwords and rights, each client moves, and the open
 // listeners go.
 //
-// Must be seen: writers and readers go on after each restart, and no record of an idempotent writer fails; nothing acknowledged is
-// lost, doubled or changed; in the end nobody answers who does not log in.
+// Must be seen:
+//   - writers and readers go on after each restart, and no record of an idempotent writer fails
+//   - nothing acknowledged is lost, doubled or changed
+//   - in the end nobody answers who does not log in
 func closedUnderLoad() *scenario.Scenario {
 	return &scenario.Scenario{ID: "10.5", Title: "an open cluster is closed by rolling restarts under load", Limit: 12 * time.Minute, Faults: true,
 		With: func(k clients.Kind) bool { return k.Acks }, RunAll: closeUnderLoad}
@@ -50,7 +52,12 @@ func closeUnderLoad(ctx context.Context, cells []*scenario.Cell) error {
 			p.abandon()
 		}
 	}()
-	if err := errors.Join(p.roll(ctx, closing, cluster.PeersMayTLS), p.roll(ctx, closing, cluster.BothDoors), closing.FirstUser(ctx)); err != nil {
+	for _, stage := range []cluster.Stage{cluster.PeersMayTLS, cluster.BothDoors} {
+		if err := p.roll(ctx, closing, stage); err != nil || len(p.members) == 0 {
+			return err
+		}
+	}
+	if err := closing.FirstUser(ctx); err != nil {
 		return err
 	}
 	closing.Move()
@@ -61,15 +68,11 @@ func closeUnderLoad(ctx context.Context, cells []*scenario.Cell) error {
 	}
 	p.each(func(m *member) error { return m.moves(inside, user, p.follower) })
 	p.members = slices.DeleteFunc(p.members, func(m *member) bool { return m.c.Failed() })
-	if len(p.members) == 0 {
-		return errors.New("no client could move")
-	}
-	if err := p.roll(inside, closing, cluster.Closed); err != nil {
+	if err := p.roll(inside, closing, cluster.Closed); err != nil || len(p.members) == 0 {
 		return err
 	}
 	for _, addr := range closing.OpenAddresses() {
-		if conn, err := raw.Dial(ctx, addr); err == nil {
-			conn.Close()
+		if serves(ctx, addr) {
 			return fmt.Errorf("%s answers a client that has not logged in", addr)
 		}
 	}
@@ -79,15 +82,45 @@ func closeUnderLoad(ctx context.Context, cells []*scenario.Cell) error {
 	return nil
 }
 
-// roll restarts the nodes one by one, and has everyone go a step forward after each.
+// serves tells whether a listener answers whoever connects.
+func serves(ctx context.Context, addr string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	conn, err := raw.Dial(ctx, addr)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+// leaveFailed ends the writers of those who have failed. Nobody waits for them again.
+func (p *groupRun) leaveFailed(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	p.members = slices.DeleteFunc(p.members, func(m *member) bool {
+		if !m.c.Failed() {
+			return false
+		}
+		if err := m.load.Stop(ctx); err != nil {
+			m.c.H.Logf("the writer did not end: %v", err)
+		}
+		return true
+	})
+}
+
+// roll restarts the nodes one by one, and has everyone go a step forward after each. It ends early when nobody is left.
 func (p *groupRun) roll(ctx context.Context, closing *cluster.Closing, to cluster.Stage) error {
 	for _, n := range cluster.Nodes() {
+		if len(p.members) == 0 {
+			return nil
+		}
 		if err := closing.Go(ctx, n, to); err != nil {
 			return err
 		}
 		when := fmt.Sprintf("after node %d came to stage %d", n, to)
 		p.acks(ctx, resumeWithin, when)
 		p.read(ctx, resumeWithin, when)
+		p.leaveFailed(ctx)
 	}
 	return nil
 }

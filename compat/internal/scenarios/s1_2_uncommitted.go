@@ -8,12 +8,15 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 1.2, 2.2, 2.5: some records are committed and read from a follower; then it is cut off from its peers, in both directions,
-// and as many more are committed by the other two; then the cut heals.
+// 1.2, 2.2, 2.5: some records are committed and read from a follower. Then it is cut off from its
+// peers, in both directions. The other two commit as many more, and the cut heals.
 //
-// Must be seen: the cut bites; the majority commits, and its leader tells by how much the follower is behind; that gives out
-// nothing above what it knows to be committed (its high watermark stays), and below that everything, still right; afterwards
-// it has everything, as has the client, and its return has unseated nobody.
+// Must be seen:
+//   - the cut bites
+//   - the majority commits, and its leader tells by how much the follower is behind
+//   - that gives out nothing above what it knows to be committed (its high watermark stays), and
+//     below that everything, still right
+//   - afterwards it has everything, as has the client, and its return has unseated nobody
 func followerUncommitted() *scenario.Scenario {
 	return cutFollower("1.2", "a follower that is cut off gives out nothing above its commit: 50 and 50", 50)
 }

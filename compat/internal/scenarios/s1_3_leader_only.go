@@ -14,8 +14,10 @@ import (
 
 // 1.3: followers do not serve reads; clients have a rack all the same.
 //
-// Must be seen: a follower answers NOT_LEADER_OR_FOLLOWER and names the current leader (from version 12 on, and where it is
-// from version 16 on); every client reads everything, and leaders served it all.
+// Must be seen:
+//   - a follower answers NOT_LEADER_OR_FOLLOWER and names the current leader (from version 12 on,
+//     and where it is from version 16 on)
+//   - every client reads everything, and leaders served it all
 func leaderOnly() *scenario.Scenario {
 	return &scenario.Scenario{ID: "1.3", Title: "only the leader serves; a follower names it", Limit: 5 * time.Minute, Faults: true,
 		RunAll: func(ctx context.Context, cells []*scenario.Cell) error {

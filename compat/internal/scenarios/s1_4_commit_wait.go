@@ -12,14 +12,18 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 1.4: nothing can commit: one follower gets what the leader sends, and no answer comes back, the other is cut off. A record
-// is sent, by a raw writer that has its producer id already (to give one, something would have to be committed), and lies in
-// the logs of leader and follower. Followers are asked for it with a wait of 500 ms, and again with a wait longer than the
-// cut; the leader is asked all the time for it and for the latest offset.
+// 1.4: nothing can commit: one follower gets what the leader sends, and no answer comes back, the
+// other is cut off. A raw writer sends a record, which lies in the logs of leader and follower. The
+// writer has its producer id already: to give one, something would have to be committed. Followers
+// are asked for it with a wait of 500 ms, and again with a wait longer than the cut. The leader is
+// asked all the time for it and for the latest offset.
 //
-// Must be seen: empty answers after about 500 ms with high watermark 0; no acknowledgement; no reader is given the record,
-// and the leader does not count it; when the links are back and it commits, the question that waits is answered at once, by
-// the follower itself.
+// Must be seen:
+//   - empty answers after about 500 ms with high watermark 0
+//   - no acknowledgement
+//   - no reader is given the record, and the leader does not count it
+//   - when the links are back and it commits, the question that waits is answered at once, by the
+//     follower itself
 func commitWait() *scenario.Scenario {
 	return &scenario.Scenario{ID: "1.4", Title: "a fetch waits for the commit", Limit: 5 * time.Minute, Faults: true, RunAll: runCommitWait}
 }
@@ -29,8 +33,9 @@ const (
 	waitFor     = 500 * time.Millisecond
 	waitAtLeast = 490 * time.Millisecond
 	waitAtMost  = 700 * time.Millisecond
-	// releasedWithin bounds how long after the commit a parked fetch may be answered, which would wait for a minute by itself; it
-	// takes a millisecond or so, but the machine is busy with clients that reconnect.
+	// releasedWithin bounds how long after the commit a parked fetch may be answered. The fetch
+	// would wait for a minute by itself. It takes a millisecond or so, but the machine is busy with
+	// clients that reconnect.
 	releasedWithin = 5 * time.Second
 )
 
@@ -119,8 +124,9 @@ func begin(do func() error) chan error {
 // onlyWriter writes the record that cannot be committed.
 const onlyWriter = "raw-writer"
 
-// withholds asks the leader for the record and for the latest offset until ctx ends: it may not tell of a record that it
-// cannot commit. It leads no longer soon after the cut, and refuses both; before that it must have been asked.
+// withholds asks the leader for the record and for the latest offset until ctx ends. The leader may
+// not tell of a record that it cannot commit. It leads no longer soon after the cut, and refuses
+// both; before that it must have been asked.
 func withholds(ctx context.Context, g *clientRun) error {
 	told := 0
 	for ctx.Err() == nil {
@@ -181,8 +187,11 @@ func waits(ctx context.Context, g *clientRun) error {
 		if a.Error != nil || len(got) > 0 || a.HighWatermark != 0 || a.Preferred != -1 {
 			return fmt.Errorf("%s: %d records, high watermark %d, preferred %d, error %v; expected none, 0, -1", what, len(got), a.HighWatermark, a.Preferred, a.Error)
 		}
-		if a.Took < waitAtLeast || a.Took > waitAtMost {
-			return fmt.Errorf("%s: answered after %v, expected about %v", what, a.Took, waitFor)
+		if a.Took < waitAtLeast {
+			return fmt.Errorf("%s: answered after %v, before the wait of %v is over", what, a.Took, waitFor)
+		}
+		if a.Took > waitAtMost {
+			return scenario.Latef("%s: answered after %v, expected about %v", what, a.Took, waitFor)
 		}
 	}
 	return nil
@@ -209,7 +218,7 @@ func released(ctx context.Context, g *clientRun, follower int) error {
 			late := at.Sub(time.Unix(0, e.At))
 			g.c.H.Logf("the fetch that waited was answered %v after the writer was", late.Round(time.Microsecond))
 			if late > releasedWithin {
-				return fmt.Errorf("the fetch that waits for the commit was answered %v after it", late)
+				return scenario.Latef("the fetch that waits for the commit was answered %v after it", late)
 			}
 		}
 	}

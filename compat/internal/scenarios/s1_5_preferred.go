@@ -11,9 +11,12 @@ import (
 
 // 1.5: the suite asks leader and follower with the racks that clients have, and the client itself reads from the follower.
 //
-// Must be seen: -1 means "stay", and the records come: from the leader without a rack and with its own rack, from the
-// follower with its own rack; with the follower's rack the leader answers at once, without records, and names the
-// follower. Nobody ever names itself.
+// Must be seen:
+//   - -1 means "stay", and the records come: from the leader without a rack and with its own rack,
+//     from the follower with its own rack
+//   - with the follower's rack the leader answers at once, without records, and names the follower
+//
+// Nobody ever names itself.
 func preferredReplica() *scenario.Scenario {
 	return &scenario.Scenario{ID: "1.5", Title: "preferred replica: stay, stay, and the way to the follower", Limit: 2 * time.Minute,
 		Run: func(ctx context.Context, c *scenario.Cell) error {
@@ -54,9 +57,12 @@ func (x *clientCheck) preferences(ctx context.Context, n int64) error {
 			return err
 		}
 		records := q.preferred == -1
-		if a.Error != nil || a.Preferred != q.preferred || (len(got) > 0) != records || a.HighWatermark != n || a.Took > atOnce {
-			return fmt.Errorf("node %d (leader %d), rack %q: preferred %d, %d records, high watermark %d, error %v, after %v; expected preferred %d at once",
-				q.node, leader, q.rack, a.Preferred, len(got), a.HighWatermark, a.Error, a.Took, q.preferred)
+		if a.Error != nil || a.Preferred != q.preferred || (len(got) > 0) != records || a.HighWatermark != n {
+			return fmt.Errorf("node %d (leader %d), rack %q: preferred %d, %d records, high watermark %d, error %v; expected preferred %d",
+				q.node, leader, q.rack, a.Preferred, len(got), a.HighWatermark, a.Error, q.preferred)
+		}
+		if a.Took > atOnce {
+			return scenario.Latef("node %d (leader %d), rack %q: answered after %v, and not at once", q.node, leader, q.rack, a.Took)
 		}
 	}
 	return nil

@@ -15,8 +15,12 @@ import (
 // 1.6: a follower is cut off from its peers. Where one node decides for all which nodes are alive, it is the third. The leader
 // is asked from that follower's rack.
 //
-// Must be seen: before the cut the leader names the follower; once it has not heard it for a while it names nobody, and serves
-// the records itself; when the cut is healed it names the follower again. (5.4 and 5.10 have what real clients make of it.)
+// Must be seen:
+//   - before the cut the leader names the follower
+//   - once it has not heard it for a while it names nobody, and serves the records itself
+//   - when the cut is healed it names the follower again
+//
+// (5.4 and 5.10 have what real clients make of it.)
 func cutOffPreferred() *scenario.Scenario {
 	return &scenario.Scenario{ID: "1.6", Title: "nobody is sent to a follower that its leader does not hear", Limit: 3 * time.Minute, Faults: true,
 		With: func(k clients.Kind) bool { return k.Name == clients.Default().Name },
@@ -59,8 +63,9 @@ func cutOffPreferred() *scenario.Scenario {
 // default lease is 3 s.
 const noticedWithin = 15 * time.Second
 
-// named asks the leader from the follower's rack until it answers as it should; the partition ends at n. Each question is for another offset: who comes
-// back with the one it left with is kept by a leader that counts visits, whatever it knows of the follower.
+// named asks the leader from the follower's rack until it answers as it should; the partition ends
+// at n. Each question is for another offset. Who comes back with the one it left with is kept by a
+// leader that counts visits, whatever it knows of the follower.
 func (g *clientRun) named(ctx context.Context, n int64, follower, preferred int, when string) error {
 	for asked := time.Now(); ; {
 		g.asked++

@@ -10,12 +10,15 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 2.1: three nodes; a client writes 1000 records to the leader, in every codec it has, in small batches and large
-// ones, and reads them all from each follower. Every replica then gives out the same bytes, among them batches that
-// the suite itself made.
+// 2.1: three nodes. A client writes 1000 records to the leader, in every codec it has, in small
+// batches and large ones. It reads them all from each follower. Every replica then gives out the
+// same bytes, among them batches that the suite itself made.
 //
-// Must be seen: all records, equal in key, value, headers, timestamp and offset; all of them served by followers,
-// by the brokers' counters and by the bytes on the followers' links; raw equality and right CRCs.
+// Must be seen:
+//   - all records, equal in key, value, headers, timestamp and offset
+//   - all of them served by followers, by the brokers' counters and by the bytes on the followers'
+//     links
+//   - raw equality and right CRCs
 func threeNodes() *scenario.Scenario {
 	return &scenario.Scenario{ID: "2.1", Title: "1000 records to the leader, read from each follower", Limit: 3 * time.Minute, Run: runThreeNodes}
 }
@@ -62,8 +65,9 @@ func runThreeNodes(ctx context.Context, c *scenario.Cell) error {
 	return proveAndCompare(ctx, c, t, window, end)
 }
 
-// writeEveryCodec splits n records among the client's codecs and has a producer for each write its part, all at the
-// same time: by turns in one batch a record, and in batches as large as they get.
+// writeEveryCodec splits n records among the client's codecs and has a producer for each write its
+// part, all at the same time. By turns they write one batch a record, and batches as large as they
+// get.
 func writeEveryCodec(ctx context.Context, c *scenario.Cell, client clients.Client, t scenario.Topic, n int) error {
 	codecs := client.Info().Codecs
 	if len(codecs) == 0 {

@@ -10,11 +10,15 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 2.3: the leader is killed (kill -9) while clients have fetches open: one reader of each at the leader itself, the other
-// at a follower, whose fetch waits for what the leader would have sent.
+// 2.3: the leader is killed (kill -9) while clients have fetches open. Each has one reader at the
+// leader itself, and the other at a follower, whose fetch waits for what the leader would have
+// sent.
 //
-// Must be seen: the kill bites; both readers go on by themselves with what the next leader takes; nothing lost, nothing
-// doubled; the killed node comes back and has the same.
+// Must be seen:
+//   - the kill bites
+//   - both readers go on by themselves with what the next leader takes
+//   - nothing lost, nothing doubled
+//   - the killed node comes back and has the same
 func leaderKilled() *scenario.Scenario {
 	return together(faultScenario{id: "2.3", title: "the leader is killed during fetches from it and from a follower", limit: 5 * time.Minute,
 		happen: func(ctx context.Context, p *groupRun) error {

@@ -15,12 +15,18 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 3.1: three readers of one partition, first all on its leader, without a rack; then each with the rack of another node. Each
-// node's link to its clients carries linkKBps, which its readers share, however many they are: so little that no processor
-// is busy, and what a second reader is given at the leader the first one is not. (make bench has what three wide links carry.)
+// 3.1: three readers of one partition, first all on its leader, without a rack; then each with the
+// rack of another node. Each node's link to its clients carries linkKBps, which its readers share,
+// however many they are. That is so little that no processor is busy. What a second reader is given
+// at the leader, the first one is not. (make bench has what three wide links carry.)
 //
-// Must be seen: all on the leader, they fill its link and no other; spread, each node serves one of them over its own link, and
-// together they get scalesBy times as much a second; every reader is given every record, once. Tools are left out, as in 5.5.
+// Must be seen:
+//   - all on the leader, they fill its link and no other
+//   - spread, each node serves one of them over its own link, and together they get scalesBy times
+//     as much a second
+//   - every reader is given every record, once
+//
+// Tools are left out, as in 5.5.
 func readScaling() *scenario.Scenario {
 	return &scenario.Scenario{ID: "3.1", Title: "three readers on the leader, then one at each node, over links of the same width", Limit: 3 * time.Minute, Faults: true, Alone: true,
 		With: func(k clients.Kind) bool { return k.Acks }, Run: func(ctx context.Context, c *scenario.Cell) error {
@@ -201,7 +207,7 @@ func judgeScaling(x *report.Scaling, leader int) error {
 		return scenario.Unknownf("three readers got %.0f kB/s from the leader, whose link carries %d: the link is not what was short", got, x.LinkKBps)
 	}
 	if x.Times < scalesBy {
-		return fmt.Errorf("readers at three nodes got %.2f times as much as at the leader alone, less than %.1f times: %s, then %s",
+		return scenario.Latef("readers at three nodes got %.2f times as much as at the leader alone, less than %.1f times: %s, then %s",
 			x.Times, scalesBy, told(x.Leader), told(x.Spread))
 	}
 	return nil

@@ -13,14 +13,20 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 3.2: a thousand records a second, all clients together, while the follower's links are slow: 10, 50 and 100 ms each way, to
-// its clients and to its leader.
+// 3.2: a thousand records a second, all clients together, while the follower's links are slow. They
+// take 10, 50 and 100 ms each way, to its clients and to its leader.
 //
-// Must be seen: how long after it was sent a record is read is not below the delay of the link, for any client, and rises with
-// it; no client falls behind more and more; every reader goes on all the time; nothing is lost. The fastest record of each delay
-// is what counts, and of all clients for the rise: a busy machine makes records later, and none earlier. (The plan counts from
-// the acknowledgement; only the median of that has a bound, a wide one: a busy client in Python takes 10 ms and more to say that
-// it has an acknowledgement, and by then the record may be half way.)
+// Must be seen:
+//   - how long after it was sent a record is read is not below the delay of the link, for any
+//     client, and rises with it
+//   - no client falls behind more and more
+//   - every reader goes on all the time
+//   - nothing is lost
+//
+// The fastest record of each delay is what counts, and of all clients for the rise: a busy machine
+// makes records later, and none earlier. (The plan counts from the acknowledgement. Only the median
+// of that has a bound, a wide one. A busy client in Python takes 10 ms and more to say that it has
+// an acknowledgement. By then the record may be half way.)
 func linkDelay() *scenario.Scenario {
 	return together(faultScenario{id: "3.2", title: "lag against the delay of the link (10, 50, 100 ms) at 1000 records/s", limit: 5 * time.Minute,
 		inAll: slowRate * 11 / 10, happen: slower})
@@ -31,9 +37,10 @@ const (
 	slowFor = 4 * time.Second
 	// slowRate is how many records a second are written at least.
 	slowRate = 1000
-	// slowMedian and ten times the delay are how long after their acknowledgement half of all records may come. With a way there and
-	// back for each batch, one after the other, they would come later and later. (Counted from when they were sent, it would measure
-	// the writer: Apache Kafka's has to wait for the slow follower, for 3 s at 100 ms.)
+	// slowMedian and ten times the delay are how long after their acknowledgement half of all
+	// records may come. With a way there and back for each batch, one after the other, they would
+	// come later and later. (Counted from when they were sent, it would measure the writer. Apache
+	// Kafka's has to wait for the slow follower, for 3 s at 100 ms.)
 	slowMedian = time.Second
 )
 
@@ -64,7 +71,7 @@ func slower(ctx context.Context, p *groupRun) error {
 			m.c.H.Logf("links slower by %v: of %d records the fastest was read %v after it was sent, the median %v; %v after its acknowledgement",
 				delay, len(sent), tenths(fastest), tenths(middle(sent)), tenths(middle(acked)))
 			if slowest := 10*delay + slowMedian; middle(acked) > slowest {
-				m.c.Fail(fmt.Errorf("half of all records were read more than %v after their acknowledgement, over links that take %v longer; expected at most %v",
+				m.c.Fail(scenario.Latef("half of all records were read more than %v after their acknowledgement, over links that take %v longer; expected at most %v",
 					tenths(middle(acked)), delay, slowest))
 			}
 			if fastest < delay {
@@ -73,7 +80,7 @@ func slower(ctx context.Context, p *groupRun) error {
 			first = min(first, fastest)
 		}
 		if first <= last {
-			late := fmt.Errorf("the first of all records was read %v after it was sent while links took %v longer, no later than with the delay before", first, delay)
+			late := scenario.Latef("the first of all records was read %v after it was sent while links took %v longer, no later than with the delay before", first, delay)
 			p.each(func(*member) error { return late })
 		}
 		last = first
@@ -84,8 +91,8 @@ func slower(ctx context.Context, p *groupRun) error {
 	return nil
 }
 
-// readDelays are the times to the delivery of those of a writer's records that were sent since a moment, ascending: from when they were
-// sent, and from when they were acknowledged.
+// readDelays are the times to the delivery of those of a writer's records that were sent since a
+// moment, ascending. They count from when they were sent, and from when they were acknowledged.
 func readDelays(events []history.Event, writer string, from int64) (sent, acked []time.Duration) {
 	type times struct{ sent, acked int64 }
 	byNumber, byOffset := map[int64]times{}, map[int64]times{}

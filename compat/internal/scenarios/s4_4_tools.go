@@ -27,8 +27,11 @@ import (
 // clusters are the one under test. kafka-reassign-partitions then finds that nothing is to be moved, and resets throttles
 // that were never set.
 //
-// Must be seen: every record of the copy is the original's; the copy has the settings that the topic has of its own; the
-// group has an offset in the copy, at or before the one that it has in the original; the tool ends with status 0.
+// Must be seen:
+//   - every record of the copy is the original's
+//   - the copy has the settings that the topic has of its own
+//   - the group has an offset in the copy, at or before the one that it has in the original
+//   - the tool ends with status 0
 func kafkaTools() *scenario.Scenario {
 	return &scenario.Scenario{ID: "4.4", Title: "MirrorMaker 2 copies records, settings and offsets; kafka-reassign-partitions --verify", Limit: 3 * time.Minute,
 		With: func(k clients.Kind) bool { return k.Name == "java-console" },

@@ -13,8 +13,9 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 4.1, 4.2, 4.3: what a user of each client does first: write a file of 1000 lines with its producer as it comes, read
-// it back with its consumer in a group, from a follower, and compare the two files.
+// 4.1, 4.2, 4.3: what a user of each client does first. That is to write a file of 1000 lines with
+// its producer as it comes. The client's consumer reads it back in a group, from a follower. Then
+// the two files are compared.
 //
 // Must be seen: 1000 records, order and values exact, diff empty; all served by the follower.
 func kafkaPython() *scenario.Scenario {

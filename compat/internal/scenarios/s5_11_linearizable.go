@@ -12,13 +12,16 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.11: topics whose reads are linearizable: every client writes to one and reads from a follower, and on every node a raw
-// session asks again and again where the log ends: while the follower is cut off; while the leader is, the loud way, so that
-// another one is elected and acknowledges records before the old one has noticed; and while the leader dies.
+// 5.11: topics whose reads are linearizable. Every client writes to one and reads from a follower.
+// On every node a raw session asks again and again where the log ends. That goes on while the
+// follower is cut off, while the leader is, and while the leader dies. The leader is cut off the
+// loud way: another one is elected and acknowledges records before the old one has noticed.
 //
-// Must be seen: whatever an answer without an error shows, it shows all that was acknowledged to anybody before it was
-// asked for, the client's own writes among it, and never less than an earlier answer of any replica; there is an order of
-// all writes and reads that explains them (oracle 6).
+// Must be seen:
+//   - An answer without an error shows all that was acknowledged to anybody before it was asked
+//     for, the client's own writes among it.
+//   - It never shows less than an earlier answer of any replica.
+//   - there is an order of all writes and reads that explains them (oracle 6)
 func linearizable() *scenario.Scenario {
 	return together(faultScenario{id: "5.11", title: "linearizable reads from followers see every write", limit: 8 * time.Minute,
 		can: func(c *cluster.Cluster) error {
@@ -52,8 +55,9 @@ func linearizable() *scenario.Scenario {
 // mostPast is how many records are written past an old leader at most: an order of all has to be found.
 const mostPast = 40
 
-// deposed cuts the leader off from its peers. They see its connections end and elect another one at once, which
-// acknowledges what is written to it; the old one learns nothing of that, and believes for a while that it leads.
+// deposed cuts the leader off from its peers. They see its connections end and elect another one at
+// once, which acknowledges what is written to it. The old one learns nothing of that, and believes
+// for a while that it leads.
 func deposed(ctx context.Context, p *groupRun) error {
 	writers := map[*member]*rawWriter{}
 	for _, m := range p.members {

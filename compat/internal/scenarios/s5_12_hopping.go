@@ -10,11 +10,12 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.12: beside the clients, sessions hop from replica to replica at random, while nodes are killed, frozen and cut off,
-// each kind once, in an order and on nodes that the seed decides.
+// 5.12: beside the clients, sessions hop from replica to replica at random. Meanwhile nodes are
+// killed, frozen and cut off, each kind once, in an order and on nodes that the seed decides.
 //
-// Must be seen: what one replica has shown to a session, no other takes back: its offset is never out of range, and what
-// lies there is the same (oracles 2, 4, 5).
+// Must be seen:
+//   - What one replica has shown to a session, no other takes back (oracles 2, 4, 5).
+//   - Its offset is never out of range, and what lies there is the same.
 func hopping() *scenario.Scenario {
 	return together(faultScenario{id: "5.12", title: "sessions that hop from replica to replica never go back", limit: 8 * time.Minute,
 		beside: hop,

@@ -12,12 +12,14 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.13: the leader is cut off from its peers and goes on taking records, which cannot be committed; another leader is
-// elected and puts other records in their places; then the old leader hears of it. Sessions on every replica read all
-// the time.
+// 5.13: the leader is cut off from its peers and goes on taking records, which cannot be committed.
+// Another leader is elected and puts other records in their places. Then the old leader hears of
+// it. Sessions on every replica read all the time.
 //
-// Must be seen: the old leader had such records in its log, and has them no longer; no reader of any replica was ever shown
-// one (oracle 4); what the new leader acknowledged lies in their places on all replicas.
+// Must be seen:
+//   - the old leader had such records in its log, and has them no longer
+//   - no reader of any replica was ever shown one (oracle 4)
+//   - what the new leader acknowledged lies in their places on all replicas
 func overwritten() *scenario.Scenario {
 	return together(faultScenario{id: "5.13", title: "a suffix that is replaced was never shown", limit: 6 * time.Minute,
 		beside: onEvery,
@@ -39,8 +41,9 @@ func overwritten() *scenario.Scenario {
 		}})
 }
 
-// strand sends records to a leader until it no longer takes any, and waits for its log to end above what it knows to be
-// committed. The records of whose fate nothing was heard are those that must not be shown unless they are committed.
+// strand sends records to a leader until it no longer takes any. It waits for its log to end above
+// what it knows to be committed. The records of whose fate nothing was heard are those that must
+// not be shown unless they are committed.
 func strand(ctx context.Context, c *scenario.Cell, t scenario.Topic, addr string) error {
 	const handle = "stranded"
 	for n := int64(0); ; n++ {

@@ -11,8 +11,11 @@ import (
 // 5.14: the follower that everyone reads from is killed (kill -9) and loses its disk, while writers go on; it is started
 // with nothing. (5.17 does the same where the others' Raft logs no longer hold all of it.)
 //
-// Must be seen: the node comes back with all there is, and what it then serves is byte for byte what the others have;
-// sessions that go on there miss nothing; and the clients read from it again.
+// Must be seen:
+//   - the node comes back with all there is, and what it then serves is byte for byte what the
+//     others have
+//   - sessions that go on there miss nothing
+//   - and the clients read from it again
 func wiped() *scenario.Scenario {
 	return together(faultScenario{id: "5.14", title: "a node that lost its disk is rebuilt from its peers", limit: 8 * time.Minute,
 		beside: hop,

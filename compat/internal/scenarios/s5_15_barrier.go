@@ -11,12 +11,16 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.15: the leader dies, is back, and dies again. Beside the clients, an idempotent raw writer sends every batch until it is
-// acknowledged, and many of them once more; sessions ask every node for the latest offset; others have long polls open.
+// 5.15: the leader dies, is back, and dies again. Beside the clients, an idempotent raw writer
+// sends every batch until it is acknowledged, and many of them once more. Sessions ask every node
+// for the latest offset, and others have long polls open.
 //
-// Must be seen: a batch sent again is answered with the offset it has, also by the successor of a leader that acknowledged it
-// and died, and lies there once (oracle 2); the latest offset never goes back, for a new leader says nothing before it knows
-// what was committed; nor does any high watermark (oracle 5).
+// Must be seen:
+//   - a batch sent again lies in the log once, and is answered with its offset (oracle 2)
+//   - the successor of a leader that acknowledged the batch and died gives the same answer
+//   - the latest offset never goes back, for a new leader says nothing before it knows what was
+//     committed
+//   - nor does any high watermark (oracle 5)
 func newLeaderBarrier() *scenario.Scenario {
 	return together(faultScenario{id: "5.15", title: "a new leader takes nothing back and stores nothing twice", limit: 8 * time.Minute,
 		beside: func(m *member) {
@@ -39,8 +43,8 @@ func newLeaderBarrier() *scenario.Scenario {
 		}})
 }
 
-// acrossDeath kills the leader right after a record of each member was acknowledged, and sends the record to the next one:
-// what a producer does that has not heard the acknowledgement.
+// acrossDeath kills the leader right after a record of each member was acknowledged, and sends the
+// record to the next one. A producer does so that has not heard the acknowledgement.
 func acrossDeath(ctx context.Context, p *groupRun, handle string) error {
 	writers := map[*member]*rawWriter{}
 	for _, m := range p.members {
@@ -99,15 +103,30 @@ func writeTwice(m *member) error {
 	return nil
 }
 
+// latest asks a node for the latest offset of the member's partition.
+func latest(m *member, to *connections, node int) (*raw.Listed, error) {
+	ctx, cancel := context.WithTimeout(m.ctx, askFor)
+	defer cancel()
+	conn, err := to.node(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	got, err := conn.ListOffsets(ctx, raw.ListOffsets{Topic: m.topic.Name, Partition: m.topic.Partition, Timestamp: raw.Latest})
+	if err != nil {
+		to.drop(node)
+	}
+	return got, err
+}
+
 // latestNeverFalls asks one node after the other for the latest offset; only a leader tells.
 func latestNeverFalls(m *member) error {
 	var highest int64
 	told := 0
+	to := newConnections(m.c)
+	defer to.close()
 	for i := 0; m.ctx.Err() == nil; i++ {
 		node := 1 + i%cluster.Size
-		got, err := askAny(m.ctx, m.c, node, func(ctx context.Context, c *raw.Conn) (*raw.Listed, error) {
-			return c.ListOffsets(ctx, raw.ListOffsets{Topic: m.topic.Name, Partition: m.topic.Partition, Timestamp: raw.Latest})
-		})
+		got, err := latest(m, to, node)
 		if err == nil && got.Error == nil {
 			told++
 			if got.Offset < highest {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"lockstep/compat/internal/raw"
+	"lockstep/compat/internal/scenario"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,8 +16,8 @@ import (
 
 // The traps of 5.16 that are about waiting and about connections.
 
-// mostLate is how much later than the writer a waiting reader may hear of a record: what is needed is a thousandth of it,
-// and a node that looks now and then, instead of being woken, needs more.
+// mostLate is how much later than the writer a waiting reader may hear of a record. What is needed
+// is a thousandth of it. A node that looks now and then, instead of being woken, needs more.
 const mostLate = 100 * time.Millisecond
 
 // woken looks a few times, and judges by the median: a busy machine is slow at times.
@@ -32,7 +33,7 @@ func (x *traps) woken(node int) func(context.Context) error {
 		}
 		slices.Sort(late)
 		if late[len(late)/2] > mostLate {
-			return fmt.Errorf("node %d answered %v after the record was acknowledged", node, late)
+			return scenario.Latef("node %d answered %v after the record was acknowledged", node, late)
 		}
 		x.c.H.Logf("node %d answered %v after the record was acknowledged", node, late)
 		return nil

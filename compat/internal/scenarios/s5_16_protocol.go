@@ -127,7 +127,7 @@ func (x *traps) sentToFollower(ctx context.Context) error {
 		return a, nil, errors.Join(err, expect(a, nil, x.end, x.follower(), false))
 	})
 	if err == nil && a.Took > atOnce {
-		err = fmt.Errorf("the answer came after %v", a.Took)
+		err = scenario.Latef("the answer came after %v", a.Took)
 	}
 	return err
 }

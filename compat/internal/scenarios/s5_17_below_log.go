@@ -15,13 +15,16 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.17: nodes have small segments; the first half of a partition is deleted, and with it the head of its shard's Raft log
-// goes from all nodes' disks. Then a follower loses its disk. What it lacks can no longer be had entry by entry from the
-// beginning: it has to be sent state and segments.
+// 5.17: nodes have small segments. The first half of a partition is deleted. With it the head of
+// its shard's Raft log goes from all nodes' disks. Then a follower loses its disk. What it lacks
+// can no longer be had entry by entry from the beginning: it has to be sent state and segments.
 //
-// Must be seen: the leader's Raft log begins above its first entry before the loss; the node comes back with all that is
-// left, byte for byte, serves it to a client, and what comes after; as a leader it knows the producers that wrote before it
-// was rebuilt, so that a batch that is sent again is not stored again.
+// Must be seen:
+//   - the leader's Raft log begins above its first entry before the loss
+//   - the node comes back with all that is left, byte for byte, serves it to a client, and what
+//     comes after
+//   - as a leader it knows the producers that wrote before it was rebuilt, so that a batch that is
+//     sent again is not stored again
 func belowTheLog() *scenario.Scenario {
 	return &scenario.Scenario{ID: "5.17", Title: "a node whose data the Raft logs no longer hold is rebuilt", Limit: 5 * time.Minute, Faults: true,
 		With: func(k clients.Kind) bool { return k.Name == clients.Default().Name }, Run: rebuildFromSegments}
@@ -126,7 +129,7 @@ func knowsProducers(ctx context.Context, c *scenario.Cell, w *rawWriter) error {
 	return moved.Heal(ctx, c.H)
 }
 
-// smallFiles gives every node its data anew, from the others, in small segments: files that are there keep their size.
+// smallFiles gives every node its data again, from the others, in small segments: files that are there keep their size.
 func smallFiles(ctx context.Context, c *scenario.Cell) error {
 	if err := forgetEarlierCells(ctx, c); err != nil {
 		return err

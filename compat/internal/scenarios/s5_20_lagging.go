@@ -12,12 +12,16 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.20: the link from the leader to the follower that everyone reads from carries less than is written, so that the
-// follower falls behind more and more while it hears its leader all the time.
+// 5.20: the link from the leader to the follower that everyone reads from carries less than is
+// written. So the follower falls behind more and more while it hears its leader all the time.
 //
-// Must be seen: the follower answers at once, without records and without an error, and names the leader as the replica to
-// read from (the rest of 1.5); readers go on there, and leaders serve them; when the link is wide again they come back to
-// the follower. Readers of the local-read listener know no other place, and lose nothing.
+// Must be seen:
+//   - the follower answers at once, without records and without an error, and names the leader as
+//     the replica to read from (the rest of 1.5)
+//   - readers go on there, and leaders serve them
+//   - when the link is wide again they come back to the follower
+//
+// Readers of the local-read listener know no other place, and lose nothing.
 func lagging() *scenario.Scenario {
 	return together(faultScenario{id: "5.20", title: "a follower that lags sends its readers to the leader", limit: 8 * time.Minute,
 		can: func(c *cluster.Cluster) error {
@@ -78,6 +82,9 @@ func (m *member) sentAway(ctx context.Context, follower, leader int) error {
 		case a.Error == nil && a.Preferred == leader && len(got) == 0:
 			return nil
 		case a.Error == nil && a.Preferred >= 0:
+			if now, err := m.c.Now(ctx, m.topic); err == nil && now.Leader != leader {
+				return scenario.Unknownf("the leader moved from node %d to node %d, to which the link is as wide as ever", leader, now.Leader)
+			}
 			return fmt.Errorf("the lagging follower %d sends readers to %d with %d records; expected to leader %d with none", follower, a.Preferred, len(got), leader)
 		default:
 			last = fmt.Sprintf("%d records, preferred %d, high watermark %d, error %v", len(got), a.Preferred, a.HighWatermark, a.Error)

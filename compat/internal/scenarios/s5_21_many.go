@@ -14,12 +14,16 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.21: one consumer, which was told of one node only, reads six partitions with leaders on all nodes from that node, in answers
-// that hold a part of what is there. Then the node no longer hears one of the leaders, so that some of the partitions lag.
-// For that, nodes that would reach each other through the third are told not to.
+// 5.21: one consumer was told of one node only. From that it reads six partitions with leaders on
+// all nodes, in answers that hold a part of what is there. Then the node no longer hears one of the
+// leaders, so that some of the partitions lag. For that, nodes that would reach each other through
+// the third are told not to.
 //
-// Must be seen: every partition has its turn in small answers; those that do not lag go on as if nothing had happened; those that
-// lag are read from their leader (by readers of the local-read listener, who know no other node, when the link is back).
+// Must be seen:
+//   - every partition has its turn in small answers
+//   - those that do not lag go on as if nothing had happened
+//   - those that lag are read from their leader (by readers of the local-read listener, who know no
+//     other node, when the link is back)
 func manyPartitions() *scenario.Scenario {
 	return &scenario.Scenario{ID: "5.21", Title: "one consumer, six partitions: those that lag hold up no other", Limit: 5 * time.Minute, Faults: true,
 		With: func(k clients.Kind) bool { return k.Acks }, RunAll: runManyPartitions} // tools read one partition
@@ -150,8 +154,8 @@ func spread(ctx context.Context, c *scenario.Cell, from int) (*wide, error) {
 	if err := w.reach(ctx, reader, "the backlog", w.every(), func(int32) int64 { return backlog }); err != nil {
 		return nil, err
 	}
-	// Not all that others lead: kafka-python 3 asks the leader again for what a follower's answer had no room for, and the leader
-	// takes that for a reader who gets nothing there.
+	// Not all that others lead. kafka-python 3 asks the leader again for what a follower's answer
+	// had no room for. The leader takes that for a reader who gets nothing there.
 	return w, w.unlessMoved(ctx, c.AwaitServed(ctx, window, 1))
 }
 
@@ -168,8 +172,9 @@ func (w *wide) goOn(ctx context.Context, within time.Duration, when string, part
 	return w.reach(ctx, reader, "records written later, "+when, partitions, func(i int32) int64 { return acked[i] + 10 })
 }
 
-// notHeldUp looks at the partitions that did not lag while those led by a node did. Who was reading those from the follower felt
-// it; a client that returns to the leader with nothing, as there was no room in an answer, reads them there already.
+// notHeldUp looks at the partitions that did not lag while those led by a node did. Who was reading
+// those from the follower felt it. A client that returns to the leader with nothing, as there was
+// no room in an answer, reads them there already.
 func (w *wide) notHeldUp(ctx context.Context, lagging int, from, to time.Time) {
 	events := w.c.H.Events()
 	var felt time.Duration
@@ -188,7 +193,7 @@ func (w *wide) notHeldUp(ctx context.Context, lagging int, from, to time.Time) {
 		if longestPause(its, w.loads[i].Handle, history.Acked, from.UnixNano(), to.UnixNano()) > pause/2 {
 			who = "its writer, and with it its reader,"
 		}
-		w.c.Fail(w.c.UnlessMoved(ctx, w.topics[i], fmt.Errorf("partition %d did not lag, but %s stood still for %v while others did", i, who, pause)))
+		w.c.Fail(w.c.UnlessMoved(ctx, w.topics[i], scenario.Latef("partition %d did not lag, but %s stood still for %v while others did", i, who, pause)))
 	}
 	if felt < time.Second && !w.c.Kind.Returns {
 		w.c.Fail(scenario.Unknownf("the partitions that lagged stood still for %v at most: they were not read from the follower", felt))

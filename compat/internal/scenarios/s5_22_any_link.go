@@ -7,9 +7,10 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.22: each of the six directed links between nodes is cut in turn, first the loud way and then the silent way, while all clients
-// write and read on. With each cut every client starts new idempotent producers that know only the node which cannot connect any
-// more: one for a topic that is not there yet, one for a topic that is.
+// 5.22: each of the six directed links between nodes is cut in turn, first the loud way and then
+// the silent way. Meanwhile all clients write and read on. With each cut every client starts new
+// idempotent producers that know only the node which cannot connect any more. One is for a topic
+// that is not there yet, one for a topic that is.
 //
 // Must be seen: every cut bites, and nodes go round it; no writer, reader or new producer stands still for more than 2 s.
 func anyLinkCut() *scenario.Scenario {

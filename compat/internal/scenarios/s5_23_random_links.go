@@ -11,8 +11,9 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.23: links between nodes are cut and healed in an order that the seed decides, while all clients write and read on and new
-// producers start. Every node always reaches every other, at least through the third: up to three links are cut at a time.
+// 5.23: links between nodes are cut and healed in an order that the seed decides. Meanwhile all
+// clients write and read on, and new producers start. Every node always reaches every other, at
+// least through the third: up to three links are cut at a time.
 //
 // Must be seen: every cut bites, and nodes go round it; no writer, reader or new producer stands still for more than 2 s.
 func randomLinksCut() *scenario.Scenario {

@@ -32,8 +32,8 @@ func madeAgain() *scenario.Scenario {
 }
 
 const (
-	// lifePartitions is how many partitions each topic has: as many as a Lockstep cluster has shards, so that one topic more in between
-	// moves every partition to another shard.
+	// lifePartitions is how many partitions each topic has. A Lockstep cluster has as many shards,
+	// so that one topic more in between moves every partition to another shard.
 	lifePartitions = 6
 	// firstLife and secondLife are how many records are written before and after the deletion. With more in the second, a reader that
 	// goes on where it was in the first one misses some.

@@ -12,8 +12,12 @@ import (
 
 // 5.2: while clients write and read, each node in turn is killed (kill -9), and started again on its data.
 //
-// Must be seen: each kill bites; writers go on while a node is dead, readers go on at the latest when it is back, all
-// by themselves; nothing acknowledged is lost, nothing doubled or changed; in the end the replicas' logs agree.
+// Must be seen:
+//   - each kill bites
+//   - writers go on while a node is dead, readers go on at the latest when it is back, all by
+//     themselves
+//   - nothing acknowledged is lost, nothing doubled or changed
+//   - in the end the replicas' logs agree
 func killEveryNode() *scenario.Scenario {
 	return together(faultScenario{id: "5.2", title: "kill -9 of each node in turn under readers and writers", limit: 8 * time.Minute,
 		happen: func(ctx context.Context, p *groupRun) error {

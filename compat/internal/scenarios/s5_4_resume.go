@@ -9,9 +9,9 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.4: how long each client stands still, as a reader from a follower and as a writer, when the follower is cut from its
-// leader, when the follower is killed, when the leader is killed, and when the follower's machine falls silent: black
-// holes on all its links.
+// 5.4: how long each client stands still, as a reader from a follower and as a writer. The follower
+// is cut from its leader, the follower is killed, and the leader is killed. Then the follower's
+// machine falls silent: black holes on all its links.
 //
 // Must be seen: everyone was reading from the follower; each fault bites; while it lasts, every client goes on by itself
 // within a bound. Readers of the local-read listener know no other address, and go on when it is healed.
@@ -36,6 +36,7 @@ func edgesOf(node int) []cluster.Edge {
 	return out
 }
 
-// deaf readers stay with a follower that tells them to ask another (old versions of librdkafka, which kcat is often built
-// with, do so until their lease on it ends, 5 minutes after they were sent there), or know no other address.
+// deaf readers stay with a follower that tells them to ask another, or know no other address. Old
+// versions of librdkafka, which kcat is often built with, stay until their lease on it ends, 5
+// minutes after they were sent there.
 func deaf(m *member) bool { return local(m) || m.c.Kind.Clings }

@@ -2,7 +2,6 @@ package scenarios
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -12,13 +11,18 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 5.5: one process of the client reads the same records from a follower and, as the control, twice from the leader; they
-// come now and then at first, then a thousand in a second. Tools are left out: they are the same libraries behind a pipe.
+// 5.5: one process of the client reads the same records from a follower and, as the control, twice
+// from the leader. They come now and then at first, then a thousand in a second. Tools are left
+// out: they are the same libraries behind a pipe.
 //
-// Must be seen: both replicas serve; records no more than the plan's 100 ms later from the follower, at the median and, of many,
-// at the 99th percentile; how long a record takes to each reader, how much longer from the follower, and how much longer to the
-// second reader of the leader than to the first (in the results and the report: what is measured is the machine's as much as the
-// broker's).
+// Must be seen:
+//   - both replicas serve
+//   - records no more than the plan's 100 ms later from the follower, at the median and, of many,
+//     at the 99th percentile
+//   - in the results and the report: how long a record takes to each reader, and how much longer
+//     from the follower
+//   - also there, for comparison: how much longer it takes to the second reader of the leader than
+//     to the first
 func followerDelay() *scenario.Scenario {
 	return &scenario.Scenario{ID: "5.5", Title: "how much later records come from a follower than from the leader", Limit: 3 * time.Minute, Alone: true,
 		With: func(k clients.Kind) bool { return k.Acks }, Run: measureDelay}
@@ -88,7 +92,7 @@ func measureDelay(ctx context.Context, c *scenario.Cell) error {
 		c.Result.Delay[pace.name] = d
 		c.H.Logf("delay, %s: %+v", pace.name, d)
 		if extra := time.Duration(d.Extra.P50 * float64(time.Millisecond)); extra > mostExtra {
-			return c.UnlessMoved(ctx, t, fmt.Errorf("%s: the median record comes %v later from the follower: it is told late what is committed; the plan allows %v", pace.name, extra, mostExtra))
+			return c.UnlessMoved(ctx, t, scenario.Latef("%s: the median record comes %v later from the follower: it is told late what is committed; the plan allows %v", pace.name, extra, mostExtra))
 		}
 		// Of a few records the 99th percentile is one. Of many, a machine that is busy for a moment may keep it back once, but not twice.
 		if extra := time.Duration(d.Extra.P99 * float64(time.Millisecond)); extra > mostExtra && d.Records > 1000 {

@@ -12,8 +12,10 @@ import (
 
 // 5.6: a rolling restart under readers and writers: each node in turn is stopped gracefully, and started on its data.
 //
-// Must be seen: writers and readers go on while each node is away; no record of an idempotent writer fails; nothing
-// acknowledged is lost, doubled or changed.
+// Must be seen:
+//   - writers and readers go on while each node is away
+//   - no record of an idempotent writer fails
+//   - nothing acknowledged is lost, doubled or changed
 func rollingRestart() *scenario.Scenario {
 	return together(faultScenario{id: "5.6", title: "rolling restart under readers and writers", limit: 8 * time.Minute, noneFails: true,
 		happen: func(ctx context.Context, p *groupRun) error {
@@ -33,11 +35,15 @@ func rollingRestart() *scenario.Scenario {
 		}})
 }
 
-// 5.7: leadership is handed over on request, under readers and writers, to each of the other nodes; the follower that
-// everyone reads from is one of them. (A leader that is not the preferred one hands it back some seconds later.)
+// 5.7: leadership is handed over on request, under readers and writers, to each of the other nodes.
+// The follower that everyone reads from is one of them. (A leader that is not the preferred one
+// hands it back some seconds later.)
 //
-// Must be seen: a newer epoch with the new leader on every node; writers and readers go on; no record of an idempotent
-// writer fails; nothing acknowledged is lost, doubled or changed.
+// Must be seen:
+//   - a newer epoch with the new leader on every node
+//   - writers and readers go on
+//   - no record of an idempotent writer fails
+//   - nothing acknowledged is lost, doubled or changed
 func transferred() *scenario.Scenario {
 	return together(faultScenario{id: "5.7", title: "leadership is handed over under readers and writers", limit: 6 * time.Minute, noneFails: true,
 		happen: func(ctx context.Context, p *groupRun) error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"lockstep/compat/internal/scenario"
@@ -14,8 +15,11 @@ const txnsEach = 20
 
 // 7.1: two producers write transactions of up to 20 records to three partitions, at the same time, and abort every third one.
 //
-// Must be seen: readers of committed transactions are given all of what was committed and nothing else, from every node, as soon as
-// no older transaction is open. Who reads everything is given everything.
+// Must be seen:
+//   - readers of committed transactions are given all of what was committed and nothing else, from
+//     every node, as soon as no older transaction is open
+//
+// Who reads everything is given everything.
 func transactions() *scenario.Scenario {
 	return &scenario.Scenario{ID: "7.1", Title: "transactions are committed and aborted under load", Limit: 6 * time.Minute, Transactions: true,
 		Run: func(ctx context.Context, c *scenario.Cell) error {
@@ -34,18 +38,22 @@ func transactions() *scenario.Scenario {
 				writers = append(writers, w)
 			}
 			var wg sync.WaitGroup
+			var lost atomic.Bool // a writer cannot go on after an error, as its client would have a program do
 			for _, w := range writers {
 				wg.Go(func() {
 					for range txnsEach {
 						if err := w.one(ctx); err != nil {
 							c.Fail(fmt.Errorf("%s, where nothing is broken: %w", w.handle, err))
-							return
+							if w.goOn(ctx, err) != nil {
+								lost.Store(true)
+								return
+							}
 						}
 					}
 				})
 			}
 			wg.Wait()
-			if c.Failed() {
+			if lost.Load() {
 				return nil
 			}
 			for _, w := range writers {

@@ -2,8 +2,6 @@ package scenarios
 
 import (
 	"context"
-	"fmt"
-	"sync"
 	"time"
 
 	"lockstep/compat/internal/cluster"
@@ -20,123 +18,64 @@ const txnFaultLasts = 3 * time.Second
 // Must be seen: each transaction is committed or aborted as a whole, and as its client was told, if it was. Writers go on after each
 // fault, and in the end nothing is left open.
 func transactionsUnderFaults() *scenario.Scenario {
-	return &scenario.Scenario{ID: "7.4", Title: "transactions while each node is killed and cut off", Limit: 15 * time.Minute, Transactions: true, Faults: true,
-		RunAll: func(ctx context.Context, cells []*scenario.Cell) error {
-			p := &groupRun{cluster: cells[0].Cluster}
-			var all []*txnMember
-			defer func() {
-				for _, m := range all {
-					m.hush()
-				}
-			}()
-			for _, c := range cells {
-				m, err := newTxnMember(ctx, c)
-				if err != nil {
-					c.Fail(err)
-					continue
-				}
-				all, p.members = append(all, m), append(p.members, &member{c: c})
+	return transactTogether(txnScenario{id: "7.4", title: "transactions while each node is killed and cut off",
+		happen: func(ctx context.Context, g *txnGroup) error {
+			var list []faults.Fault
+			for _, n := range cluster.Nodes() {
+				list = append(list, faults.Killed(g.cluster, n))
 			}
-			if len(all) == 0 {
-				return nil
+			for _, n := range cluster.Nodes() {
+				list = append(list, faults.Isolated(g.cluster, n))
 			}
-			ended := writeOn(ctx, all)
-			err := breakEach(ctx, p, all)
-			ended()
+			return g.endure(ctx, txnFaultLasts, list...)
+		}})
+}
+
+// 7.11: as 7.4, with all else that can happen to a node. It happens to the one that coordinates everyone's transactions.
+func transactionsUnderNodeFaults() *scenario.Scenario {
+	const hit = startLeader
+	return transactTogether(txnScenario{id: "7.11", title: "transactions while their coordinator is frozen, stopped and wiped, and all nodes are killed",
+		txnSetup: txnSetup{coordinator: hit},
+		found: func(_ context.Context, c *cluster.Cluster) error {
+			if f := c.Features(); !f.Wipe || !f.Transfer {
+				return scenario.Skipf("needs a node's disk taken away and leadership handed over")
+			}
+			return nil
+		},
+		happen: func(ctx context.Context, g *txnGroup) error {
+			c := g.cluster
+			t, err := g.all[0].c.Now(ctx, g.all[0].topic)
 			if err != nil {
 				return err
 			}
-			var wg sync.WaitGroup
-			for _, m := range all {
-				wg.Go(func() { m.c.Fail(m.finish(ctx, m.w)) })
-			}
-			wg.Wait()
-			return nil
-		}}
+			return g.endureSettled(ctx, faults.Transferred(c, t.Name, t.Partition, cluster.Others(t.Leader)[0]),
+				faults.Paused(c, hit), faults.Stopped(c, hit), faults.Wiped(c, hit), faults.AllKilled(c))
+		}})
 }
 
-// txnMember is one client's part.
-type txnMember struct {
-	*txnRun
-	w *txnWriter
+// 7.12: the same with all that can happen to that node's links: first to the one from clients, then to those with its peers.
+func transactionsUnderLinkFaults() *scenario.Scenario {
+	const hit, narrowKBps = startLeader, 50
+	return transactTogether(txnScenario{id: "7.12", title: "transactions while their coordinator's links are slow, narrow, reset and cut",
+		txnSetup: txnSetup{coordinator: hit},
+		happen: func(ctx context.Context, g *txnGroup) error {
+			c, e := g.cluster, cluster.ClientEdge(hit)
+			return g.endureSettled(ctx,
+				faults.Slicer(c, e), faults.Latency(c, 100*time.Millisecond, e), faults.Bandwidth(c, narrowKBps, e), faults.Link(c, narrowKBps, e),
+				faults.ResetPeer(c, e), faults.Refused(c, e), faults.BlackHole(c, e),
+				faults.OneWay(c, hit, g.follower), faults.IsolatedRefused(c, hit), faults.Unacknowledged(c, hit, g.follower))
+		}})
 }
 
-func newTxnMember(ctx context.Context, c *scenario.Cell) (*txnMember, error) {
-	x, err := newTxnRun(ctx, c, txnPartitions)
-	if err != nil {
-		return nil, err
-	}
-	w, err := x.writer(ctx, x.client, "writer")
-	if err != nil {
-		x.hush()
-		return nil, err
-	}
-	w.robust = true
-	return &txnMember{x, w}, nil
-}
-
-// writeOn starts everyone's writing, and returns what ends it.
-func writeOn(ctx context.Context, all []*txnMember) (end func()) {
-	stop := make(chan struct{})
-	var wg sync.WaitGroup
-	for _, m := range all {
-		wg.Go(func() {
-			for {
-				select {
-				case <-stop:
-					return
-				default:
-				}
-				if err := m.w.one(ctx); err != nil {
-					m.c.Fail(fmt.Errorf("%s does not go on: %w", m.w.handle, err))
-					return
-				}
-			}
-		})
-	}
-	return func() {
-		close(stop)
-		wg.Wait()
-	}
-}
-
-// breakEach kills and cuts off every node, and waits after each fault until everyone has committed again.
-func breakEach(ctx context.Context, p *groupRun, all []*txnMember) error {
-	var list []faults.Fault
-	for _, n := range cluster.Nodes() {
-		list = append(list, faults.Killed(p.cluster, n))
-	}
-	for _, n := range cluster.Nodes() {
-		list = append(list, faults.Isolated(p.cluster, n))
-	}
+// endureSettled is endure for faults that are aimed at a leader. Before each, leaders go back to where they belong.
+func (g *txnGroup) endureSettled(ctx context.Context, list ...faults.Fault) error {
 	for _, f := range list {
-		if err := p.during(ctx, f, txnFaultLasts); err != nil {
+		if err := g.cluster.WaitSettled(ctx); err != nil {
 			return err
 		}
-		for _, m := range all {
-			m.c.Fail(m.commits(ctx, f.Name))
+		if err := g.endure(ctx, txnFaultLasts/2, f); err != nil {
+			return err
 		}
 	}
 	return nil
 }
-
-// commits waits until the writer has committed two more transactions: one may have been under way.
-func (m *txnMember) commits(ctx context.Context, after string) error {
-	ctx, cancel := context.WithTimeout(ctx, txnResumeWithin)
-	defer cancel()
-	from := m.w.committed.Load()
-	err := scenario.Every(ctx, 100*time.Millisecond, func() error {
-		if n := m.w.committed.Load() - from; n < 2 {
-			return fmt.Errorf("%d transactions were committed", n)
-		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("no transaction is committed after %s was healed: %w", after, err)
-	}
-	return nil
-}
-
-// txnResumeWithin is how long that may take: a transaction that was left open has to run out of time first, and clients wait up to a
-// minute for an answer over a connection that fell silent.
-const txnResumeWithin = 2 * time.Minute

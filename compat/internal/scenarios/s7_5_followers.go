@@ -16,8 +16,11 @@ const openFor = 2 * time.Second
 // 7.5: a reader of committed transactions reads from a follower. One transaction stays open while 50 more records are written
 // behind it; then it is committed, and the next one is aborted.
 //
-// Must be seen: the reader is given nothing from the open transaction's first record on, and all of it that is committed soon after
-// the end. What it read came from the follower.
+// Must be seen:
+//   - the reader is given nothing from the open transaction's first record on, and all of it that
+//     is committed soon after the end
+//
+// What it read came from the follower.
 func committedFromFollowers() *scenario.Scenario {
 	return &scenario.Scenario{ID: "7.5", Title: "committed transactions from a follower", Limit: 5 * time.Minute, Transactions: true, Run: runCommittedFromFollower}
 }

@@ -27,6 +27,14 @@ func lateCommit() *scenario.Scenario {
 }
 
 func runLateCommit(ctx context.Context, c *scenario.Cell) error {
+	return runLate(ctx, c, txnTimeout, func(x *txnRun, w *txnWriter, coordinator int) error {
+		return x.commitLate(ctx, w, cluster.ClientEdge(coordinator))
+	})
+}
+
+// runLate opens a writer whose coordinator does not lead the partition, so that its requests can be held up and its records go on. The
+// writer commits a transaction, and then something happens to it. Brokers abort its transactions after so long.
+func runLate(ctx context.Context, c *scenario.Cell, timeout time.Duration, happen func(x *txnRun, w *txnWriter, coordinator int) error) error {
 	if !c.Cluster.Features().Proxies {
 		return scenario.Skipf("there is no toxiproxy before this cluster, which could hold a request up")
 	}
@@ -35,7 +43,6 @@ func runLateCommit(ctx context.Context, c *scenario.Cell) error {
 		return err
 	}
 	defer x.hush()
-	// The coordinator does not lead the partition, so that records are not held up.
 	coordinator := x.topic.Followers[0]
 	id, err := c.TransactionalIDAt(ctx, x.topic, coordinator)
 	if err != nil {
@@ -46,21 +53,21 @@ func runLateCommit(ctx context.Context, c *scenario.Cell) error {
 		return err
 	}
 	w := x.unopened(process, "writer")
-	w.options.TransactionalID, w.options.RequestTimeout = id, impatience
+	w.options.TransactionalID, w.options.RequestTimeout, w.options.TransactionTimeout = id, impatience, timeout
 	if err := w.open(ctx); err != nil {
 		return err
 	}
 	if err := w.transact(ctx, 4, true); err != nil {
 		return err
 	}
-	if err := x.commitLate(ctx, w, cluster.ClientEdge(coordinator)); err != nil {
+	if err := happen(x, w, coordinator); err != nil {
 		return err
 	}
 	// Whatever the client makes of it: another one goes on.
 	if err := process.CloseHandle(ctx, w.handle); err != nil {
 		return err
 	}
-	w.options.RequestTimeout = 0
+	w.options.RequestTimeout, w.options.TransactionTimeout = 0, txnTimeout
 	if err := w.open(ctx); err != nil {
 		return err
 	}
@@ -88,6 +95,11 @@ func (x *txnRun) commitLate(ctx context.Context, w *txnWriter, e cluster.Edge) e
 	if err := w.begin(ctx, 4); err != nil {
 		return err
 	}
+	return x.abortAfter(ctx, w, letGo)
+}
+
+// abortAfter lets a held request go, gives it time to do harm, and has the writer abort its transaction.
+func (x *txnRun) abortAfter(ctx context.Context, w *txnWriter, letGo func()) error {
 	letGo()
 	if err := scenario.Hold(ctx, lateFor); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 8.1: a group's consumer reads 100 records and commits; each node in turn is killed (kill -9), its coordinator among them;
-// 100 more are written, and another consumer of the group goes on.
+// 8.1: a group's consumer reads 100 records and commits. Each node in turn is killed (kill -9), its
+// coordinator among them. 100 more are written, and another consumer of the group goes on.
 //
 // Must be seen: it begins with the first record that was not committed, and misses none.
 func committedOffsets() *scenario.Scenario {

@@ -14,12 +14,16 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 8.2: a group reads six partitions that are written to all the time. Two members join; one is killed; a third joins; the node that
-// coordinates the group is killed (kill -9) and comes back; the second member leaves.
+// 8.2: a group reads six partitions that are written to all the time. Two members join, one is
+// killed, and a third joins. The node that coordinates the group is killed (kill -9) and comes
+// back. The second member leaves.
 //
-// Must be seen: after each of these the group settles, with every partition read by one member and no other, and takes commits,
-// also while the coordinator is dead; who leaves is replaced long before its session would have ended; nobody is given again what
-// was committed; in the end the members together were given every record.
+// Must be seen:
+//   - after each of these the group settles, also while the coordinator is dead
+//   - then one member and no other reads each partition, and the group takes commits
+//   - who leaves is replaced long before its session would have ended
+//   - nobody is given again what was committed
+//   - in the end the members together were given every record
 func groupMembers() *scenario.Scenario {
 	return &scenario.Scenario{ID: "8.2", Title: "a group lives through joins, crashes, leaves and its coordinator's death", Limit: 6 * time.Minute, Faults: true,
 		With: func(k clients.Kind) bool { return k.Acks }, RunAll: runGroupMembers} // tools cannot be told to commit
@@ -80,7 +84,8 @@ func runGroupMembers(ctx context.Context, cells []*scenario.Cell) error {
 	if err := p.fault(ctx, kill.Heal); err != nil {
 		return err
 	}
-	// Who leaves while the group goes back to its first coordinator may not be heard (Kafka asks to say it again), and clients say it once.
+	// Who leaves while the group goes back to its first coordinator may not be heard. Kafka asks to
+	// say it again, and clients say it once.
 	if err := p.cluster.WaitSettled(ctx); err != nil {
 		return err
 	}
@@ -185,8 +190,8 @@ func (w *crew) settle(ctx context.Context, within time.Duration, when string) er
 	}
 }
 
-// commit has every member commit, if the group has been settled since an event. From then on nobody may be given what was told
-// before: what comes while the commit is on its way may be in it or not.
+// commit has every member commit, if the group has been settled since an event. From then on nobody
+// may be given what was told before. What comes while the commit is on its way may be in it or not.
 func (w *crew) commit(ctx context.Context, from int, newer []int64) error {
 	var members []string
 	for handle := range w.members {

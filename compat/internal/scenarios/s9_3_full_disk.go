@@ -12,38 +12,21 @@ import (
 
 // 9.3: every node has a small disk. Under readers and writers a topic fills all of them. Then it is deleted.
 //
-// Must be seen: nodes refuse what there is no room for, and live; clients read all that is there from the follower meanwhile; after the
-// deletion the same producers go on by themselves, and nothing acknowledged is lost.
+// Must be seen:
+//   - nodes refuse what there is no room for, and live
+//   - clients read all that is there from the follower meanwhile
+//   - after the deletion the same producers go on by themselves, and nothing acknowledged is lost
 func fullDisk() *scenario.Scenario {
-	const name = "full disks"
-	return together(faultScenario{id: "9.3", title: "full disks are freed by deleting a topic, and clients go on", limit: 8 * time.Minute,
-		can: func(c *cluster.Cluster) error {
-			if !c.Features().FullDisk {
-				return scenario.Skipf("a node of %s ends when its disk is full", c.Target().Name())
-			}
-			return nil
-		},
-		found: func(ctx context.Context, c *cluster.Cluster) error {
-			return c.RefoundSmall(ctx, smallDisk, map[string]string{"LOCKSTEP_SEGMENT_BYTES": "2097152"})
-		},
+	return together(faultScenario{id: "9.3", title: "full disks are freed by deleting a topic, and clients go on", limit: 8 * time.Minute, found: onSmallDisks,
 		happen: func(ctx context.Context, p *groupRun) error {
-			b, err := newBallast(ctx, p.members[0].c, nil)
-			if err != nil {
-				return err
-			}
 			for _, m := range p.members {
-				m.c.MustResume(m.load.Handle, name, history.Healed, loudBound)
+				m.c.MustResume(m.load.Handle, fullDisks, history.Healed, loudBound)
 			}
-			err = p.fault(ctx, func(ctx context.Context, h *history.Cell) error {
-				h.Append(history.Event{Kind: history.Fault, Name: name})
-				if err := b.fillUp(ctx, smallDisk); err != nil {
-					return err
+			free, err := p.fillDisks(ctx, func() (acked int64) {
+				for _, m := range p.members {
+					acked += m.c.H.Tally(m.load.Handle).Acked
 				}
-				if err := p.stands(ctx); err != nil {
-					return err
-				}
-				h.Append(history.Event{Kind: history.Bitten, Name: name, Text: fmt.Sprintf("after %d bytes no partition takes more, and no client's records are taken", b.written)})
-				return nil
+				return acked
 			})
 			if err != nil {
 				return err
@@ -54,11 +37,7 @@ func fullDisk() *scenario.Scenario {
 				all := m.c.H.Tally(m.load.Handle).Next
 				return m.c.H.Until(ctx, "all that was taken before the disks were full", reader, func(x history.Tally) bool { return x.Next >= all })
 			})
-			err = p.fault(ctx, func(ctx context.Context, h *history.Cell) error {
-				h.Append(history.Event{Kind: history.Healed, Name: name})
-				return b.remove(ctx)
-			})
-			if err != nil {
+			if err := p.fault(ctx, free); err != nil {
 				return err
 			}
 			p.acks(ctx, resumeWithin, "after a topic was deleted from full disks")
@@ -66,25 +45,52 @@ func fullDisk() *scenario.Scenario {
 		}})
 }
 
-// smallDisk is the size of each node's disk, in bytes.
-const smallDisk = 96 << 20
+const (
+	fullDisks = "full disks" // the fault's name
+	smallDisk = 96 << 20     // the size of each node's disk, in bytes
+)
 
-// stands waits until no writer has had a record acknowledged for a while.
-func (p *groupRun) stands(ctx context.Context) error {
+// onSmallDisks founds the cluster again on disks that can be filled.
+func onSmallDisks(ctx context.Context, c *cluster.Cluster) error {
+	if !c.Features().FullDisk {
+		return scenario.Skipf("a node of %s ends when its disk is full", c.Target().Name())
+	}
+	return c.RefoundSmall(ctx, smallDisk, map[string]string{"LOCKSTEP_SEGMENT_BYTES": "2097152"})
+}
+
+// fillDisks has a topic fill all disks, and returns what deletes it. taken counts what the nodes take from clients, which has to stop.
+func (p *groupRun) fillDisks(ctx context.Context, taken func() int64) (free func(context.Context, *history.Cell) error, err error) {
+	b, err := newBallast(ctx, p.members[0].c, nil)
+	if err != nil {
+		return nil, err
+	}
+	free = func(ctx context.Context, h *history.Cell) error {
+		h.Append(history.Event{Kind: history.Healed, Name: fullDisks})
+		return b.remove(ctx)
+	}
+	return free, p.fault(ctx, func(ctx context.Context, h *history.Cell) error {
+		h.Append(history.Event{Kind: history.Fault, Name: fullDisks})
+		if err := b.fillUp(ctx, smallDisk); err != nil {
+			return err
+		}
+		if err := stands(ctx, taken); err != nil {
+			return err
+		}
+		h.Append(history.Event{Kind: history.Bitten, Name: fullDisks, Text: fmt.Sprintf("after %d bytes no partition takes more, and no client's records are taken", b.written)})
+		return nil
+	})
+}
+
+// stands waits until a count has not moved for a while.
+func stands(ctx context.Context, taken func() int64) error {
 	ctx, cancel := context.WithTimeout(ctx, resumeWithin)
 	defer cancel()
-	acked := func() (sum int64) {
-		for _, m := range p.members {
-			sum += m.c.H.Tally(m.load.Handle).Acked
-		}
-		return sum
-	}
 	for {
-		before := acked()
+		before := taken()
 		if err := hold(ctx, 3*time.Second); err != nil {
 			return scenario.Unknownf("the disks are full, and clients' records are still taken: %w", err)
 		}
-		if acked() == before {
+		if taken() == before {
 			return nil
 		}
 	}

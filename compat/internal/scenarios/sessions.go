@@ -10,8 +10,9 @@ import (
 	"lockstep/compat/internal/raw"
 )
 
-// session is a raw reader beside a member's clients: it asks one replica after the other, past all proxies, and all it is
-// told goes into the history for the oracles. It has one question out at a time.
+// session is a raw reader beside a member's clients. It asks one replica after the other, past all
+// proxies, and all it is told goes into the history for the oracles. It has one question out at a
+// time.
 type session struct {
 	m    *member
 	name string
@@ -22,8 +23,8 @@ type session struct {
 	// atEnd asks at the end that the last answer showed, and not for the records below it.
 	atEnd bool
 
-	conns map[int]*raw.Conn
-	next  int64
+	to   *connections
+	next int64
 }
 
 // askFor bounds one question of a session: nodes are killed, frozen and cut off while it asks.
@@ -31,13 +32,9 @@ const askFor = 3 * time.Second
 
 // start runs the session until the member's writers have ended.
 func (s *session) start() {
-	s.conns = map[int]*raw.Conn{}
+	s.to = newConnections(s.m.c)
 	s.m.wg.Go(func() {
-		defer func() {
-			for _, c := range s.conns {
-				c.Close()
-			}
-		}()
+		defer s.to.close()
 		for s.m.ctx.Err() == nil {
 			s.ask(s.m.ctx, s.pick())
 			if hold(s.m.ctx, s.pause) != nil {
@@ -51,19 +48,14 @@ func (s *session) start() {
 func (s *session) ask(ctx context.Context, node int) {
 	ctx, cancel := context.WithTimeout(ctx, askFor)
 	defer cancel()
-	conn := s.conns[node]
-	if conn == nil {
-		var err error
-		if conn, err = raw.Dial(ctx, s.m.c.Cluster.Direct(node)); err != nil {
-			return
-		}
-		s.conns[node] = conn
+	conn, err := s.to.node(ctx, node)
+	if err != nil {
+		return
 	}
 	f := raw.Fetch{Topic: s.m.topic.Name, Partition: s.m.topic.Partition, Offset: s.next, MaxWait: s.wait, MinBytes: 1}
 	a, records, err := s.m.c.Probe(ctx, s.name, node, conn, f)
 	if err != nil {
-		conn.Close()
-		delete(s.conns, node)
+		s.to.drop(node)
 		return
 	}
 	if n := len(records); n > 0 {
@@ -74,8 +66,8 @@ func (s *session) ask(ctx context.Context, node int) {
 	}
 }
 
-// hop starts a session that asks a node at random each time, in an order that the cell's seed decides: what one replica has
-// shown it, no other may take back.
+// hop starts a session that asks a node at random each time, in an order that the cell's seed
+// decides. What one replica has shown it, no other may take back.
 func hop(m *member) {
 	r := rand.New(rand.NewPCG(m.c.Seed, 1))
 	(&session{m: m, name: "hopping", pick: func() int { return cluster.Nodes()[r.IntN(cluster.Size)] },

@@ -84,8 +84,9 @@ func readFrom(ctx context.Context, c *scenario.Cell, client clients.Client, t sc
 	return w, nil
 }
 
-// overLink is for targets that do not count what they serve: another reader reads the same and ends, and then all of it must have
-// come down the follower's link, for proxies count connections that have ended.
+// overLink is for targets that do not count what they serve. Another reader reads the same and
+// ends. Then all of it must have come down the follower's link, as proxies count connections that
+// have ended.
 func overLink(ctx context.Context, c *scenario.Cell, client clients.Client, o clients.ConsumerOptions, edge cluster.Edge, to int64) error {
 	const handle = "reader-of-its-own"
 	w, err := c.OpenWindow(ctx)

@@ -34,8 +34,8 @@ type txnRun struct {
 	names      []string // of its writers
 }
 
-// newTxnRun makes the topic and starts the cell's client with three readers: one of committed transactions for anywhere, one from a
-// node's rack, and one of everything.
+// newTxnRun makes the topic and starts the cell's client with three readers. They are one of
+// committed transactions for anywhere, one from a node's rack, and one of everything.
 func newTxnRun(ctx context.Context, c *scenario.Cell, partitions int32) (*txnRun, error) {
 	t, err := c.Topic(ctx, partitions, nil)
 	if err != nil {
@@ -46,10 +46,7 @@ func newTxnRun(ctx context.Context, c *scenario.Cell, partitions int32) (*txnRun
 		return nil, err
 	}
 	x := &txnRun{c: c, client: started.(clients.Transactor), topic: t, partitions: partitions}
-	o := clients.ConsumerOptions{Bootstrap: c.Cluster.Bootstrap(), Topic: t.Name}
-	for p := range partitions {
-		o.Partitions = append(o.Partitions, p)
-	}
+	o := x.wholeTopic()
 	if err := x.client.OpenConsumer(ctx, "reader-of-all", o); err != nil {
 		return nil, err
 	}
@@ -62,6 +59,15 @@ func newTxnRun(ctx context.Context, c *scenario.Cell, partitions int32) (*txnRun
 	}
 	x.hush = c.ReadCommitted(ctx, t, partitions)
 	return x, nil
+}
+
+// wholeTopic are the options of a reader of all partitions.
+func (x *txnRun) wholeTopic() clients.ConsumerOptions {
+	o := clients.ConsumerOptions{Bootstrap: x.c.Cluster.Bootstrap(), Topic: x.topic.Name}
+	for p := range x.partitions {
+		o.Partitions = append(o.Partitions, p)
+	}
+	return o
 }
 
 // read opens a reader of committed transactions.

@@ -48,7 +48,7 @@ func (x *txnRun) unopened(client clients.Transactor, name string) *txnWriter {
 		r: rand.New(rand.NewPCG(seed, 7)), rs: records.Nasty(seed, 99, time.Now().UnixMilli(), records.LimitsOf(client.Info().Features))}
 }
 
-// txnTimeout is after how long brokers abort a transaction that nobody ends. Kafka looks every 10 s.
+// txnTimeout is after how long brokers abort a transaction that nobody ends.
 const txnTimeout = 15 * time.Second
 
 // openEvery is the pause before the next try to open a producer.
@@ -138,10 +138,18 @@ func (w *txnWriter) end(ctx context.Context, commit bool) error {
 	return nil
 }
 
-// after does what the client wants after an error.
+// after is goOn for robust writers. To others the error is one.
 func (w *txnWriter) after(ctx context.Context, err error) error {
+	if !w.robust {
+		return err
+	}
+	return w.goOn(ctx, err)
+}
+
+// goOn does what the client wants after an error.
+func (w *txnWriter) goOn(ctx context.Context, err error) error {
 	then := clients.Then(err)
-	if !w.robust || then == "" || ctx.Err() != nil {
+	if then == "" || ctx.Err() != nil {
 		return err
 	}
 	if then == protocol.ThenAbort {

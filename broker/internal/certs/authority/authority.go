@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 )
 
@@ -59,11 +60,24 @@ func Open(dir string, now time.Time) (ca *CA, made bool, err error) {
 	return ca, true, err
 }
 
+var hostName = regexp.MustCompile(`^(\*\.)?[\w-]+(\.[\w-]+)*$`)
+
+// CheckHost returns an error for what is neither a host's name nor an address.
+func CheckHost(name string) error {
+	if net.ParseIP(name) == nil && !hostName.MatchString(name) {
+		return fmt.Errorf("%q is no host: use names and addresses without ports, as in host1,localhost,127.0.0.1", name)
+	}
+	return nil
+}
+
 // Node writes a file with a new key and its certificate for a node. The names are the hosts and addresses
 // that clients and other nodes know it by.
 func (ca *CA) Node(file string, names []string, from, until time.Time) error {
 	template := &x509.Certificate{Subject: pkix.Name{CommonName: names[0]}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
 	for _, name := range names {
+		if err := CheckHost(name); err != nil {
+			return err
+		}
 		if ip := net.ParseIP(name); ip != nil {
 			template.IPAddresses = append(template.IPAddresses, ip)
 		} else {

@@ -10,9 +10,9 @@ import (
 // sectorSize is what a disk writes whole or not at all, in bytes.
 const sectorSize = 512
 
-// Kill returns the file system as the next process finds it after kill -9:
-// everything written is there, if not on the disk then in the page cache, and
-// nothing is open or locked. m is unusable afterwards.
+// Kill returns the file system as the next process finds it after kill -9. Everything written is
+// there, if not on the disk then in the page cache, and nothing is open or locked. m is unusable
+// afterwards.
 func (m *Mem) Kill() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -23,11 +23,10 @@ func (m *Mem) Kill() *Mem {
 	return after
 }
 
-// Crash returns the file system as it is found after a power loss, drawing
-// from rng among everything that package vfs's documentation allows: each
-// unsynced name change happened or not, each unsynced sector has one of the
-// contents that it had since the last sync, and of the unsynced size changes a
-// first few happened. m is unusable afterwards.
+// Crash returns the file system as it is found after a power loss, drawing from rng among
+// everything that package vfs's documentation allows. Each unsynced name change happened or not.
+// Each unsynced sector has one of the contents that it had since the last sync. Of the unsynced
+// size changes a first few happened. m is unusable afterwards.
 func (m *Mem) Crash(rng *rand.Rand) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()

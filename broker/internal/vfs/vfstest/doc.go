@@ -1,3 +1,3 @@
-// Package vfstest has disks for tests: Mem forgets what a crash would have been allowed to take,
-// and Faulty fails the operations that a test selects.
+// Package vfstest has disks for tests. Mem lies in memory, and forgets in a crash whatever a real
+// disk may forget. Faulty fails the operations that a test selects.
 package vfstest

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 
 	"lockstep/broker/internal/vfs"
@@ -28,8 +29,8 @@ type Mem struct {
 	size  int64 // of the disk, in bytes; 0: no limit
 }
 
-// memDir maps names to files twice: as the process sees it, and as it is on
-// the disk; pending leads from the second to the first.
+// memDir maps names to files twice: as the process sees it, and as it is on the disk. pending leads
+// from the second to the first.
 type memDir struct {
 	live, disk map[string]*memNode
 	pending    []dirOp
@@ -39,7 +40,7 @@ type memDir struct {
 // files from now on, or to none when nil.
 type dirOp map[string]*memNode
 
-// memNode is a file's contents, likewise.
+// memNode is a file's contents, also as the process sees them and as they are on the disk.
 type memNode struct {
 	live, disk []byte
 	pending    []fileOp
@@ -156,11 +157,25 @@ func (m *Mem) Rename(oldname, newname string) error {
 		return fmt.Errorf("rename %s to %s: not in the same directory", oldname, newname)
 	}
 	node := d.live[base]
+	if node == nil && m.dirs[filepath.Clean(oldname)] != nil {
+		m.renameDir(filepath.Clean(oldname), filepath.Clean(newname))
+		return nil
+	}
 	if node == nil {
 		return &fs.PathError{Op: "rename", Path: oldname, Err: fs.ErrNotExist}
 	}
 	d.apply(dirOp{base: nil, filepath.Base(newname): node})
 	return nil
+}
+
+// renameDir is durable at once, and called with mu held.
+func (m *Mem) renameDir(from, to string) {
+	for _, dir := range slices.Collect(maps.Keys(m.dirs)) {
+		if rest, ok := strings.CutPrefix(dir+"/", from+"/"); ok {
+			m.dirs[filepath.Join(to, rest)] = m.dirs[dir]
+			delete(m.dirs, dir)
+		}
+	}
 }
 
 // Remove implements FS.

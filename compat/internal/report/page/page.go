@@ -40,10 +40,12 @@ type model struct {
 	Incidents string // what of the run's files could not be read
 }
 
-// Write makes report.html in the run's directory and returns its path. Cells that failed are judged again from the history, for
-// the cards; found, where it is not nil, brings violations that are known already, by the cell's name. A history that
-// is missing or damaged costs the pictures, not the page: it says so.
-func Write(dir string, found map[string][]oracle.Violation) (string, error) {
+// Write makes report.html in the run's directory and returns its path. Cells that failed are judged
+// again from the history, for the cards. Where it is not nil, found brings violations that are
+// known already, by the cell's name. Where they are not nil, digests spare reading the history,
+// which takes a minute for a whole run. A history that is missing or damaged costs the pictures,
+// not the page: it says so.
+func Write(dir string, found map[string][]oracle.Violation, digests map[string]*timeline.Cell) (string, error) {
 	body, err := os.ReadFile(filepath.Join(dir, "results.json"))
 	if err != nil {
 		return "", err
@@ -52,7 +54,7 @@ func Write(dir string, found map[string][]oracle.Violation) (string, error) {
 	if err := json.Unmarshal(body, &r); err != nil {
 		return "", fmt.Errorf("results.json: %w", err)
 	}
-	m, err := build(&r, dir, found)
+	m, err := build(&r, dir, found, digests)
 	if err != nil {
 		return "", err
 	}
@@ -68,7 +70,7 @@ func Write(dir string, found map[string][]oracle.Violation) (string, error) {
 	return path, os.Rename(path+".new", path)
 }
 
-func build(r *report.Results, dir string, found map[string][]oracle.Violation) (*model, error) {
+func build(r *report.Results, dir string, found map[string][]oracle.Violation, digests map[string]*timeline.Cell) (*model, error) {
 	looked := map[string]bool{}    // cells that get cards
 	logs := map[string][]logLine{} // of their nodes, by where they lie
 	m := &model{}
@@ -86,9 +88,11 @@ func build(r *report.Results, dir string, found map[string][]oracle.Violation) (
 			logs[c.Nodes] = lines
 		}
 	}
-	digests, err := digest(dir, func(cell string) bool { return looked[cell] })
-	if err != nil {
-		m.Incidents += " " + err.Error()
+	if digests == nil {
+		var err error
+		if digests, err = digest(dir, func(cell string) bool { return looked[cell] }); err != nil {
+			m.Incidents += " " + err.Error()
+		}
 	}
 	m.fill(r, digests)
 	for _, row := range m.Rows {

@@ -86,7 +86,7 @@ func events(cell string) []h.Event {
 // page writes the page of dir and parses it.
 func page(t *testing.T, dir string) (*html.Node, string) {
 	t.Helper()
-	path, err := Write(dir, nil)
+	path, err := Write(dir, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

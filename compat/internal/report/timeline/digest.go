@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
+	"sync"
 
 	"lockstep/compat/internal/history"
 )
@@ -85,8 +87,45 @@ type light struct {
 	Group     string `json:"group_id"`
 }
 
-// Read digests a history, cell by cell. Of the cells that keep names, all events are kept as well. A history that ends within
-// a line, as a killed run's does, is read up to there; the error tells of it, and what was read is returned with it.
+// lightly is what of e is drawn.
+func lightly(e *history.Event) light {
+	return light{e.At, e.Kind, e.Cell, e.Handle, e.Node, e.Name, e.Text, e.Error, e.Topic, e.Partition, e.Offset, e.To, e.N, e.State, e.Group}
+}
+
+// Cells are digests by the cells' names, made when a cell ends, so that nobody need read a long history again. Safe for concurrent
+// use; the zero value has none.
+type Cells struct {
+	mu   sync.Mutex
+	made map[string]*Cell
+}
+
+// Add digests a cell's events. If keep is set, the events themselves are kept too.
+func (cs *Cells) Add(name string, events []history.Event, keep bool) {
+	c := begin(nil, name)
+	for i := range events {
+		c.add(lightly(&events[i]))
+	}
+	if keep {
+		c.Events = events
+	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if cs.made == nil {
+		cs.made = map[string]*Cell{}
+	}
+	cs.made[name] = c
+}
+
+// All returns the digests there are.
+func (cs *Cells) All() map[string]*Cell {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	return maps.Clone(cs.made)
+}
+
+// Read digests a history, cell by cell. Of the cells that keep names, all events are kept as well.
+// A history that ends within a line, as a killed run's does, is read up to there. The error tells
+// of it, and what was read is returned with it.
 func Read(r io.Reader, keep func(cell string) bool) (map[string]*Cell, error) {
 	cells := map[string]*Cell{}
 	in := bufio.NewReaderSize(r, 1<<20)

@@ -52,8 +52,8 @@ func (s *svg) mark(class string, x, y float64, down bool, title string) {
 	s.printf(`<path class="%s" d="M%s %sh9l-4.5 %sz"><title>%s</title></path>`, class, num(x-4.5), num(y-d*3.5), num(d*7), esc(title))
 }
 
-// bars draws counts, each bin as high as it is to the most, up from base or (grow negative) down from it, and brings the
-// numbers along for whoever points at it.
+// bars draws counts, each bin as high as it is to the most, up from base or (grow negative) down
+// from it. It brings the numbers along for whoever points at it.
 func (s *svg) bars(class, name string, n, top []int64, base, grow float64) {
 	most := float64(full(n))
 	s.printf(`<path class="%s" data-n="%s" data-v="%s" data-o="%s" d="`, class, esc(name), compact(n, 0), compact(top, -1))

@@ -29,8 +29,8 @@ func SameFaults(cs []Client) bool {
 	return true
 }
 
-// Compare draws clients that ran at once below each other: who leads its partition, what was read (up) and acknowledged
-// (down), and where each stood still the longest.
+// Compare draws clients that ran at once below each other. Each shows who leads its partition, what
+// was read (up) and acknowledged (down), and where each stood still the longest.
 func Compare(cs []Client) template.HTML {
 	sc := scale{cs[0].Cell.First, cs[0].Cell.Last}
 	for _, c := range cs {
