@@ -131,12 +131,20 @@ func (t *Transaction) add(parts []Part, groups []string, now int64) *Transaction
 	return &next
 }
 
-// union returns a with what only b has.
+// union returns a with what only b has, in time that grows with their sum. It leaves the memory of a as it is.
 func union[T comparable](a, b []T) []T {
-	all := slices.Clone(a)
+	missing := make(map[T]bool, len(b))
 	for _, x := range b {
-		if !slices.Contains(all, x) {
+		missing[x] = true
+	}
+	for _, x := range a {
+		delete(missing, x)
+	}
+	all := slices.Grow(slices.Clip(a), len(missing))
+	for _, x := range b {
+		if missing[x] {
 			all = append(all, x)
+			delete(missing, x)
 		}
 	}
 	return all

@@ -2,6 +2,8 @@ package transaction
 
 import (
 	"errors"
+	"slices"
+	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,4 +34,39 @@ func TestRenew(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, next, err)
 		}
 	}
+}
+
+// TestAddNamesEachOnce: what a producer names again, in the same request or a later one, takes part once and keeps its place.
+func TestAddNamesEachOnce(t *testing.T) {
+	for _, n := range []int{1, 3, 1000} {
+		all := manyParts(2 * n)
+		first := (&Transaction{}).add(slices.Concat(all[:n], all[:n]), []string{"g", "g"}, 1)
+		second := first.add(all[n/2:], []string{"h", "g"}, 2)
+		if !slices.Equal(first.Parts, all[:n]) || !slices.Equal(second.Parts, all) || !slices.Equal(second.Groups, []string{"g", "h"}) {
+			t.Errorf("%d partitions and then %d: %d and %d take part, and the groups %q", n, 2*n, len(first.Parts), len(second.Parts), second.Groups)
+		}
+		if second.add(all, []string{"g"}, 3) != second {
+			t.Errorf("%d partitions that take part already change the transaction", 2*n)
+		}
+	}
+}
+
+// BenchmarkAdd names the partitions of a transaction, and asks whether they take part. The coordinator holds its lock meanwhile.
+func BenchmarkAdd(b *testing.B) {
+	for _, n := range []int{1, 10, 1000, 30_000} {
+		b.Run(strconv.Itoa(n), func(b *testing.B) {
+			parts := manyParts(n)
+			for b.Loop() {
+				(&Transaction{}).add(parts, nil, 1).add(parts, nil, 2)
+			}
+		})
+	}
+}
+
+func manyParts(n int) []Part {
+	parts := make([]Part, n)
+	for i := range parts {
+		parts[i].Key.Partition = int32(i)
+	}
+	return parts
 }
