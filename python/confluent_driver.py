@@ -15,13 +15,15 @@ What this client is like:
   broker did not tell (acks=0). Idempotence is off by default and needs acks=all. batch.size is where a batch is full; a
   larger message goes alone, up to message.max.bytes, which is set from max_request_bytes.
 - Consume. consume(n, timeout) waits for all n or the whole timeout: only poll() returns the first message promptly.
-- Transactions. An error has flags that say what comes next: repeat, abort, or nothing helps.
+- Transactions. An error has flags that say what comes next: repeat, abort, or nothing helps. A fatal one is also raised
+  by the producer's poll, once, before the reports of the messages that it fails.
 - Timestamps. 0 means now, so 0 cannot be sent.
 """
 
 import platform
 import threading
 import time
+from collections.abc import Callable
 
 import confluent_kafka
 from confluent_kafka import KafkaError, KafkaException, TopicPartition
@@ -84,6 +86,15 @@ def call(method, *args):
         raise lockstep_driver.Then("repeat" if error.retriable() else "close", error) from e
 
 
+def outliving_fatal(method: Callable[[float], int], seconds: float) -> None:
+    """Has a producer give delivery reports. A fatal error is passed over: reports and later calls tell of it."""
+    try:
+        method(seconds)
+    except KafkaException as e:
+        if not e.args[0].fatal():
+            raise
+
+
 class Producer:
     def __init__(self, bootstrap, topic, config):
         conf = configuration(
@@ -117,7 +128,7 @@ class Producer:
 
     def _serve(self):
         while not self._closing.is_set():
-            self._client.poll(0.1)
+            outliving_fatal(self._client.poll, 0.1)
 
     def send(self, partition, record, done):
         def report(error, message):
@@ -150,9 +161,9 @@ class Producer:
         call(self._client.commit_transaction if commit else self._client.abort_transaction, CALL_SECONDS)
 
     def close(self, grace):
-        self._client.flush(grace)
+        outliving_fatal(self._client.flush, grace)
         self._client.purge()  # fails what is left
-        self._client.flush(1)
+        outliving_fatal(self._client.flush, 1)
         self._closing.set()
         self._reports.join()
 

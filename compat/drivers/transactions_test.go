@@ -13,8 +13,8 @@ import (
 	"lockstep/compat/drivers/protocol"
 )
 
-// TestTransactions puts every driver that has transactions through three. One is aborted, one is
-// committed with offsets of a group, and of one the producer is replaced. The broker is at
+// TestTransactions puts every driver that has transactions through several. One is aborted, one is
+// committed with offsets of a group, and of two the producer is replaced. The broker is at
 // LOCKSTEP_TEST_BOOTSTRAP, or one in memory.
 func TestTransactions(t *testing.T) {
 	bootstrap := os.Getenv("LOCKSTEP_TEST_BOOTSTRAP")
@@ -44,6 +44,7 @@ func TestTransactions(t *testing.T) {
 				x.offsets(ctx, createTopic(t, bootstrap))
 			}
 			x.replaced(ctx)
+			x.replacedBeforeWriting(ctx)
 			if err := d.Close(ctx); err != nil {
 				t.Error(err)
 			}
@@ -136,4 +137,16 @@ func (x *transacting) replaced(ctx context.Context) {
 	if got := x.read(ctx, "c2", 1); got != "committed" {
 		x.d.t.Errorf("read %q", got)
 	}
+}
+
+// replacedBeforeWriting has a producer find out that it was replaced while a record waits. The driver must still tell that record's fate.
+func (x *transacting) replacedBeforeWriting(ctx context.Context) {
+	x.d.t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	x.open(ctx, "r")
+	x.d.do(ctx, protocol.Command{Op: protocol.OpBegin, Handle: "q"})
+	_ = x.d.Send(protocol.Command{Op: protocol.OpSend, Handle: "q", Records: plain(1)})
+	x.d.wait(ctx, "the failure of a replaced producer's record", 1, of(protocol.EventFailed, "q"))
+	x.d.do(ctx, protocol.Command{Op: protocol.OpClose, Handle: "q"})
 }
