@@ -102,10 +102,14 @@ func (s *statement) falls() []Violation {
 		if hw, known := highWatermark(c.e); known {
 			v.Offset = hw
 		}
+		with := ""
 		if c.e.Kind == history.Stable {
 			v.Offset = c.value
+			if c.e.Answer.HighWatermark < top.e.Answer.HighWatermark {
+				with = ", with its high watermark"
+			}
 		}
-		vs = append(vs, v.say("the replica's %s fell from %d to %d", s.what, top.value, c.value))
+		vs = append(vs, v.say("the replica's %s fell from %d to %d%s", s.what, top.value, c.value, with))
 		top, since = c, c.begin
 	}
 	return vs

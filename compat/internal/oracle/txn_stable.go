@@ -37,7 +37,11 @@ func lastStable(l *ledger) []Violation {
 			wrong[r] = true // one tells of them all
 			v := seen(14, "misfit", e)
 			v.Offset = e.Answer.LastStable
-			vs = append(vs, v.say("the last stable offset is said to be %d, but %s", e.Answer.LastStable, why))
+			like := ""
+			if e.Answer.LastStable == e.Answer.HighWatermark {
+				like = " like the high watermark,"
+			}
+			vs = append(vs, v.say("the last stable offset is said to be %d,%s but %s", e.Answer.LastStable, like, why))
 		}
 	}
 	for _, s := range order {

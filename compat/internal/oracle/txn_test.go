@@ -160,13 +160,19 @@ func TestZombies(t *testing.T) {
 	})
 }
 
+func stable(node int, lso, hw int64) h.Event {
+	return h.Event{Kind: h.Stable, Handle: "s", Node: node, Topic: "t", Answer: &h.Answer{LastStable: lso, HighWatermark: hw}}
+}
+
+// overlapping are transactions of two producers that lie between each other: what the clients did, and the final log.
+func overlapping() (before, final []h.Event) {
+	before = join(sent("q", 0, "x"), writes("p", 1, 1, "a"), writes("r", 1, 2, "b"), ends("p", 1, h.Commit), writes("p", 2, 4, "c"), unanswered("p", 2, h.Commit))
+	// Offsets:            0 1  2  3  4  5  6
+	return before, logged("x 1a 2b 1+ 1c 2- 1+")
+}
+
 func TestLastStableOffsets(t *testing.T) {
-	stable := func(node int, lso, hw int64) h.Event {
-		return h.Event{Kind: h.Stable, Handle: "s", Node: node, Topic: "t", Answer: &h.Answer{LastStable: lso, HighWatermark: hw}}
-	}
-	// Offsets:           0 1  2  3  4  5  6
-	final := logged("x 1a 2b 1+ 1c 2- 1+")
-	before := join(sent("q", 0, "x"), writes("p", 1, 1, "a"), writes("r", 1, 2, "b"), ends("p", 1, h.Commit), writes("p", 2, 4, "c"), unanswered("p", 2, h.Commit))
+	before, final := overlapping()
 	pass := h.Event{Kind: h.MustPass, Within: int64(5 * time.Millisecond)}
 	late := func(ms int64, e h.Event) h.Event { e.Start, e.At = ms*1e6, ms*1e6; return e }
 	check(t, []judged{
@@ -183,4 +189,19 @@ func TestLastStableOffsets(t *testing.T) {
 		{"held up by what nobody ended", join(before, final, pass, late(9, stable(2, 4, 7))), nil},
 		{"nobody looked", join(before, final, pass), []string{"14:vacuous@0"}},
 	})
+}
+
+// TestLastStableBesideHighWatermark: a violation says whether the high watermark went along. Lists of differences rely on these words.
+func TestLastStableBesideHighWatermark(t *testing.T) {
+	before, final := overlapping()
+	for want, answers := range map[string][]h.Event{
+		"the replica's last stable offset fell from 4 to 2":                                                                  {stable(1, 4, 6), stable(1, 2, 6)},
+		"the replica's last stable offset fell from 4 to 2, with its high watermark":                                         {stable(1, 4, 6), stable(1, 2, 4)},
+		"the last stable offset is said to be 3, but a transaction that began before it ends later":                          {stable(1, 3, 4)},
+		"the last stable offset is said to be 3, like the high watermark, but a transaction that began before it ends later": {stable(1, 3, 3)},
+	} {
+		if vs := Judge(stamped(join(before, answers, final))); len(vs) != 1 || vs[0].Message != want {
+			t.Errorf("want only %q, got\n%s", want, Summary(vs, 10))
+		}
+	}
 }

@@ -61,6 +61,10 @@ func Differences() scenario.Differences {
 			scenario.Difference{Target: "kafka", Scenario: id, Seen: `^oracle 5, fell: .* the replica's high watermark fell`, Rare: true, What: whatFell, Why: whyFell},
 			scenario.Difference{Target: "kafka", Scenario: id, Seen: `^oracle 5, out-of-range: .* is said to be out of range to a session`, Rare: true, What: whatBehind, Why: whyBehind})
 	}
+	for _, id := range []string{"7.4", "7.11", "7.12"} {
+		out = append(out, scenario.Difference{Target: "kafka", Scenario: id, Rare: true, What: whatStableFell, Why: whyStableFell,
+			Seen: `^oracle 14, fell: .*, with its high watermark$|^oracle 14, misfit: .*, like the high watermark, but a transaction that began before it ends later$`})
+	}
 	for _, id := range []string{"5.22", "5.23"} {
 		out = append(out, scenario.Difference{Target: "kafka", Scenario: id, What: whatCut, Why: whyCut,
 			Seen: `^the (writer|reader), .* stood still for .*; expected 2s at most|^a new producer for .*; expected 2s at most|^a new producer for .* did not get through: `})
@@ -79,6 +83,9 @@ const (
 	whyAbove  = "a broker takes the high watermark for the answer, and then reads the log up to what it is by then"
 	whatFell  = "a replica's high watermark falls when it is started again, becomes the leader, or follows a new one that knows less. It rises again when the leader hears what is committed"
 	whyFell   = "it is written down every 5 s (replica.high.watermark.checkpoint.interval.ms), and a new leader waits for its followers' fetches to raise it: KIP-207"
+
+	whatStableFell = "a replica's last stable offset falls with its high watermark, also into a transaction that has ended"
+	whyStableFell  = "KIP-207: the high watermark falls after a start or an election, and the last stable offset is never above it"
 
 	whatBehind = "a replica that is behind answers OFFSET_OUT_OF_RANGE to a session that another replica has given more"
 	whyBehind  = "KIP-392: the same as above; consumers ask the leader whether their offset is there"
