@@ -22,7 +22,7 @@ func All() []*scenario.Scenario {
 		linearizable(), hopping(), overwritten(), wiped(), newLeaderBarrier(), protocolTraps(), belowTheLog(),
 		allKilled(), restartedAlone(), lagging(), manyPartitions(), anyLinkCut(), randomLinksCut(), madeAgain(),
 		transactions(), transactionLoop(), replacedProducers(), committedFromFollowers(), lateCommit(), abortedByOperator(), lateOffsets(),
-		latePartitions(), lateCommitMoved(),
+		latePartitions(), lateCommitMoved(), transactionsTool(),
 		transactionsUnderFaults(), transactionsUnderNodeFaults(), transactionsUnderLinkFaults(), transactionsRestored(), transactionsOnFullDisks(),
 		committedOffsets(), groupMembers(), upgraded(), transactionsSwitchOn(), movedOver(),
 		compacted(), quietTopics(), fullDisk(), damagedFiles(),

@@ -4,19 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"reflect"
 	"strings"
-	"syscall"
 	"time"
 
-	"lockstep/compat/drivers"
-	"lockstep/compat/internal/child"
 	"lockstep/compat/internal/clients"
 	"lockstep/compat/internal/raw"
 	"lockstep/compat/internal/records"
@@ -214,44 +207,7 @@ func verifyReassignment(ctx context.Context, c *scenario.Cell, t scenario.Topic)
 	if err != nil {
 		return err
 	}
-	ended, stop, err := startTool(c, "reassign", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+	_, err = runTool(ctx, c, "reassign", "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
 		"--bootstrap-server", strings.Join(c.Cluster.Bootstrap(), ","), "--reassignment-json-file", file, "--verify")
-	if err != nil {
-		return err
-	}
-	defer stop()
-	select {
-	case err := <-ended:
-		if err != nil {
-			err = fmt.Errorf("kafka-reassign-partitions --verify: %w (see reassign.log)", err)
-		}
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("kafka-reassign-partitions --verify does not end: %w", ctx.Err())
-	}
-}
-
-// startTool runs one of Apache Kafka's programs, which logs to a file of the cell. ended brings how it ended; stop ends it
-// if it has not.
-func startTool(c *scenario.Cell, name, mainClass string, args ...string) (ended <-chan error, stop func(), err error) {
-	log, err := os.Create(filepath.Join(c.Dir, name+".log"))
-	if err != nil {
-		return nil, nil, err
-	}
-	line := drivers.JavaArgs(mainClass, args...)
-	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = c.Root(), log, log, child.Attributes()
-	if err := cmd.Start(); err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("start %s: %w", mainClass, err), log.Close())
-	}
-	over, gone := make(chan error, 1), make(chan struct{})
-	go func() {
-		over <- cmd.Wait()
-		log.Close()
-		close(gone)
-	}()
-	return over, func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // an error means that it has ended
-		<-gone
-	}, nil
+	return err
 }
