@@ -11,7 +11,7 @@ const (
 	// paceRate is how many bytes of old records a node writes again in a second, at most.
 	paceRate = 20 << 20
 	// paceShare is which part of the time that takes, at most, while there are producers: one in so many.
-	paceShare = 4
+	paceShare = 8
 	// busyBytes is the size of entries with old records while there are producers: what they write waits behind it.
 	busyBytes = 128 << 10
 	// busyFor is how long a producer counts after it has written.
