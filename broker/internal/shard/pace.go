@@ -59,14 +59,14 @@ func (p *Pace) wait(ctx context.Context) error {
 // spent notes that an entry was written, which began at start.
 func (p *Pace) spent(start time.Time, bytes int) {
 	now := time.Now()
-	pause := time.Duration(bytes) * time.Second / paceRate
+	turn := time.Duration(bytes) * time.Second / paceRate // from its start to that of the next one
 	if p.busy() {
-		pause = max(pause, (paceShare-1)*now.Sub(start))
+		turn = max(turn, paceShare*now.Sub(start))
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next.Before(start) {
 		p.next = start
 	}
-	p.next = p.next.Add(pause)
+	p.next = p.next.Add(turn)
 }
