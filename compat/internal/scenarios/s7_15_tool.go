@@ -12,7 +12,7 @@ import (
 	"lockstep/compat/internal/scenario"
 )
 
-// 7.15: an operator looks at an open transaction with kafka-transactions, and aborts it. He ends the next one by its transactional id.
+// 7.15: an operator looks at an open transaction with kafka-transactions, and aborts it. The next one is ended by its transactional id.
 //
 // Must be seen:
 //   - list, describe and describe-producers tell the same producer, the partition, and where the transaction begins
