@@ -16,8 +16,9 @@ func TestGuesses(t *testing.T) {
 			now = now.Add(test.every)
 			g.Add(now)
 		}
-		if g.Many(now) != test.many || g.Many(now.Add(time.Second)) {
-			t.Errorf("a wrong password every %v: %v, and a second later %v", test.every, g.Many(now), g.Many(now.Add(time.Second)))
+		pause, end := now.Add(GuessingFor/2), now.Add(GuessingFor)
+		if g.Many(now) != test.many || g.Many(pause) != test.many || g.Over(pause) == test.many || g.Many(end) || !g.Over(end) {
+			t.Errorf("a wrong password every %v: %v, in a pause %v, and in the end %v", test.every, g.Many(now), g.Many(pause), g.Many(end))
 		}
 	}
 }

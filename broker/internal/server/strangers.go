@@ -19,8 +19,6 @@ const (
 	mostStrangers = 20
 	// betweenStrangers is the time from one of them to the next.
 	betweenStrangers = 25 * time.Millisecond
-	// guessingFor is how long an address counts as one that guesses.
-	guessingFor = time.Minute
 	// manyHosts is how many addresses are remembered before those go that do nothing any more.
 	manyHosts = 1000
 )
@@ -35,13 +33,12 @@ type strangers struct {
 type strange struct {
 	connections int
 	guesses     login.Guesses
-	guessing    time.Time // until then
 	newest      time.Time // when a connection was last let in
 }
 
 // idle reports whether nothing is to be remembered.
 func (s *strange) idle(now time.Time) bool {
-	return s.connections == 0 && s.guesses.Over(now) && !now.Before(s.guessing)
+	return s.connections == 0 && s.guesses.Over(now)
 }
 
 // enter counts a new connection. It returns false if its address guesses, and is not to have another one yet.
@@ -60,7 +57,7 @@ func (s *strangers) enter(host string, now time.Time) bool {
 		h = &strange{}
 		s.hosts[host] = h
 	}
-	if now.Before(h.guessing) && (h.connections >= mostStrangers || now.Sub(h.newest) < betweenStrangers) {
+	if h.guesses.Many(now) && (h.connections >= mostStrangers || now.Sub(h.newest) < betweenStrangers) {
 		return false
 	}
 	h.newest = now
@@ -74,9 +71,7 @@ func (s *strangers) leave(host string, known bool, now time.Time) {
 	defer s.mu.Unlock()
 	h := s.hosts[host]
 	if h.connections--; !known {
-		if h.guesses.Add(now); h.guesses.Many(now) {
-			h.guessing = now.Add(guessingFor)
-		}
+		h.guesses.Add(now)
 	}
 	if h.idle(now) {
 		delete(s.hosts, host)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"lockstep/broker/internal/api"
+	"lockstep/broker/internal/login"
 )
 
 // guesses has so many logins from this address fail.
@@ -122,11 +123,11 @@ func TestStrangers(t *testing.T) {
 		t.Error("an address that guesses gets one connection after the other")
 	}
 	s.leave("host", true, now)
-	if now = now.Add(guessingFor - 3*time.Second); !full() {
+	if now = now.Add(login.GuessingFor - 3*time.Second); !full() {
 		t.Error("the guesses are forgotten too early")
 	}
 	if now = now.Add(3 * time.Second); full() || len(s.hosts) != 0 {
-		t.Errorf("%d hosts are remembered after %v", len(s.hosts), guessingFor)
+		t.Errorf("%d hosts are remembered after %v", len(s.hosts), login.GuessingFor)
 	}
 }
 
