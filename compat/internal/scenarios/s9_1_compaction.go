@@ -77,6 +77,8 @@ func runCompacted(ctx context.Context, cells []*scenario.Cell) error {
 		m.tabulate("table-hopping", func() int { return cluster.Nodes()[r.IntN(cluster.Size)] })
 		return nil
 	})
+	// A partition of Apache Kafka that does not know a producer yet takes its second batch where a fault has kept the first one away.
+	p.acks(ctx, resumeWithin, "before anything happened")
 	for _, f := range []faults.Fault{
 		faults.Killed(p.cluster, startLeader), faults.Isolated(p.cluster, startFollower), faults.Killed(p.cluster, 3),
 		faults.IsolatedRefused(p.cluster, startLeader), faults.Wiped(p.cluster, startFollower),
